@@ -79,7 +79,7 @@ func TestNoTestRunsTwice(t *testing.T) {
 	script := slices.IndexFunc(lines, func(line string) bool { return strings.Contains(line, "scripts/nightly.sh") })
 	targets := strings.Fields(lines[script])
 	for i, name := range targets {
-		if slices.Contains(targets[:i], name) {
+		if name != "--" && slices.Contains(targets[:i], name) {
 			t.Errorf("the suites list %s twice", name)
 		}
 	}

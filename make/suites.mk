@@ -62,7 +62,7 @@ testsweeps-short: $(BIN)/testreport
 	@packages=$$($(call except,$(SWEEPS),$(ELSEWHERE))); $(LAZY_GC) $(UNIT) -short $$packages | $(REPORT)
 testsweeps: testsearches testclusters ## the same as make testsearches testclusters
 testsearches: $(BIN)/testreport ## the long form of the engine's unit tests, and the exhaustive searches of the failover log, of faults on Compute Engine and of the provider's values
-	@$(LAZY_GC) $(UNIT) $(SEARCHES) | $(REPORT)
+	@$(LAZY_GC) $(UNIT) -timeout 50m $(SEARCHES) | $(REPORT)
 testclusters: $(BIN)/testreport ## the long form of the cluster tests, with a stall of all data disks for one hour of virtual time
 	@$(LAZY_GC) $(UNIT) -timeout 40m ./test/cluster -stall 1h | $(REPORT)
 testsim: $(BIN)/testreport ## every schedule of the simulator (HOLDFAST_SWEEP=sample: those of tonight)
@@ -107,7 +107,7 @@ unit: $(BIN)/testreport ## unit, story, model and cluster tests (SHORT=1: fewer 
 
 unit-modules: $(BIN)/testreport ## the same for the benchmarks, the bucket tests and the image builder, which are separate modules
 	@for module in test/bench $(if $(SHORT),,engine/internal/backup/destination/buckets tools/image); do \
-	  (cd $$module && $(TEST) $$([ $$module != test/bench ] || echo -short) -timeout 5m ./... | $(REPORT)); done
+	  (cd $$module && $(TEST) $$([ $$module != test/bench ] || echo -short) -timeout 15m ./... | $(REPORT)); done
 
 .PHONY: testdiscovery
 testdiscovery: build $(BIN)/testreport ## the workloads of make bench-discovery and make bench-peaks at a small size, without Consul
@@ -202,7 +202,7 @@ ACC_SHORT = $(call suite,testacc-short,./internal/provider)
 # Pull requests do not run these: variations, and applies that fail or are interrupted.
 ACC_LONG  = $(call suite,testacc-long,./internal/provider)
 testacc: build deps deps-tests terraform $(BIN)/testreport ## acceptance tests with a real terraform
-	@$(ACC) -parallel $(JOBS) -run '^TestAcc[A-Z]' -skip '$(ACC_SKIP)' ./internal/provider | $(REPORT)
+	@$(ACC) -timeout 50m -parallel $(JOBS) -run '^TestAcc[A-Z]' -skip '$(ACC_SKIP)' ./internal/provider | $(REPORT)
 
 testacc-main: ACC_SKIP = $(ACC_SHORT)|$(ACC_LONG)|$(call suite,testkilled-local,./internal/provider)
 testacc-main: testacc ## the acceptance tests except those of testacc-short, testacc-long and testkilled

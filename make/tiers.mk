@@ -23,7 +23,7 @@ suite-programs      := testconsul testdocs monitoring
 suite-release-files := testupgrade testimage
 
 NIGHTLY_TARGETS = $(foreach name,$(or $(SUITES),$(NIGHTLY_SUITES)),$(if $(filter $(name),$(NIGHTLY_SUITES)),$($(name)),$(name)))
-# These targets mostly compute, and the others mostly wait for processes, so the two groups run side by side.
+# These targets mostly compute, and the others mostly wait for processes, so they run beside two lists of those.
 COMPUTING := $(suite-plain) $(suite-simulator)
 
 ifeq ($(TIER),release)
@@ -72,7 +72,8 @@ test-all: test ## the same as make test TIER=full
 
 nightly: deps-race $(BIN)/testreport ## only the suites that the nightly tier adds, or with TIER=release that tier; continues after a failure (SUITES="suite-machines fuzz")
 	@$(NIGHTLY_ENV) HOLDFAST_SAMPLE=$(SAMPLE) MAKE="$(MAKE)" scripts/nightly.sh $(BIN)/nightly \
-	  $(filter $(COMPUTING),$(NIGHTLY_TARGETS)) -- $(filter-out $(COMPUTING),$(NIGHTLY_TARGETS))
+	  $(filter $(COMPUTING),$(NIGHTLY_TARGETS)) -- $(filter $(suite-processes),$(NIGHTLY_TARGETS)) -- \
+	  $(filter-out $(COMPUTING) $(suite-processes),$(NIGHTLY_TARGETS))
 
 $(NIGHTLY_SUITES):
 	@$(MAKE) --no-print-directory nightly SUITES=$@

@@ -82,8 +82,11 @@ if ! command -v apt-get >/dev/null; then
   exit 1
 fi
 echo "installing ${missing[*]}" >&2
+# Targets that run side by side take turns, because apt fails instead of waiting.
+exec 9<"$0"
+flock 9
 export DEBIAN_FRONTEND=noninteractive
-apt-get install -y -q --no-install-recommends "${missing[@]}" >/dev/null 2>&1 || {
+apt-get install -y -q --no-install-recommends "${missing[@]}" >/dev/null 2>&1 9<&- || {
   apt-get update -q >/dev/null
-  apt-get install -y -q --no-install-recommends "${missing[@]}" >/dev/null
+  apt-get install -y -q --no-install-recommends "${missing[@]}" >/dev/null 9<&-
 }

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
-# Runs two lists of make targets side by side, each in its order. It skips those that have already passed on this commit
+# Runs lists of make targets side by side, each in its order. It skips those that have already passed on this commit
 # with this sample, and never retries a failure.
-# Usage: HOLDFAST_SWEEP=EXTENT HOLDFAST_SAMPLE=SEED nightly.sh DIRECTORY [TARGET...] -- [TARGET...]
+# Usage: HOLDFAST_SWEEP=EXTENT HOLDFAST_SAMPLE=SEED nightly.sh DIRECTORY [TARGET...] [-- [TARGET...]]...
 set -uo pipefail
 
 dir=$1
@@ -10,7 +10,7 @@ shift
 flags=${MAKEFLAGS:-}
 case ${flags%% *} in
   -* | *=*) ;;
-  *[nqt]*) exec "${MAKE:-make}" --no-print-directory "$@" ;;
+  *[nqt]*) exec "${MAKE:-make}" --no-print-directory ${*/#--/} ;;
 esac
 # Results are kept only for a commit, so uncommitted changes always run everything.
 if commit=$(git rev-parse --short HEAD 2>/dev/null) && [ -z "$(git status --porcelain)" ]; then
@@ -50,17 +50,20 @@ run_in_turn() {
   done
 }
 
-first=()
-while [ "$1" != -- ]; do
-  first+=("$1")
-  shift
-done
-shift
-# A pipeline runs both lists concurrently. Unlike a background job, it does not ignore an interrupt.
-{ run_in_turn "${first[@]}" >&3 3>&- | run_in_turn "$@" 3>&-; } 3>&1
+# A pipeline runs the lists concurrently. Unlike a background job, it does not ignore an interrupt.
+run_lists() {
+  local first=()
+  while [ $# -gt 0 ] && [ "$1" != -- ]; do
+    first+=("$1")
+    shift
+  done
+  run_in_turn "${first[@]}" >&3 3>&- | if shift; then run_lists "$@"; fi
+}
+run_lists "$@" 3>&1
 
 failed=() summary=()
-for target in "${first[@]}" "$@"; do
+for target in "$@"; do
+  if [ "$target" = -- ]; then continue; fi
   summary+=("$target: $(cat "$dir/$target.result")")
   if [ ! -e "$dir/$target.passed" ]; then failed+=("$target"); fi
 done
