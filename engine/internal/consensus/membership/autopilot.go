@@ -159,20 +159,20 @@ func (a *autopilot) lead(v *replica.LeaderInfo) {
 	}
 	defer a.changing.Release(1)
 	now := time.Now()
-	view := a.view(v, now)
-	view.Requests = a.asking(now)
+	requests := a.asking(now)
+	observe := func() *quorum.Membership { return a.view(v, time.Now()) }
 	rules := a.currentRules()
 	if now.Before(a.noDemoteUntil) {
 		rules.DemoteAfter = 0
 	}
-	change, why := nextVerified(view, rules, a.verifyRequest)
+	change, why := nextVerified(observe, requests, rules, a.verifyRequest)
 	if change.Kind != quorum.None {
 		if err := a.apply(change); err != nil {
 			if change.Kind == quorum.Demote && errors.Is(err, peernet.ErrRejected) { // until an upgrade
 				a.noDemoteUntil = now.Add(time.Minute)
 			}
 			a.m.log.Warn("could not change the raft configuration", "change", describe(change), "error", err)
-			for _, s := range view.Requests {
+			for _, s := range requests {
 				why[s.ID] = err.Error()
 			}
 		}
@@ -182,16 +182,21 @@ func (a *autopilot) lead(v *replica.LeaderInfo) {
 	a.mu.Unlock()
 }
 
-// nextVerified is like quorum.Next, but drops the requests that verify refuses from view, so that they block no other change.
-func nextVerified(view *quorum.Membership, rules quorum.Rules, verify func(quorum.Server) error) (quorum.Change, map[string]string) {
+// nextVerified is like quorum.Next, but drops the requests that verify refuses, so that they block no other change.
+// A refusal can take seconds, so the servers are observed again after it.
+func nextVerified(
+	observe func() *quorum.Membership, requests []quorum.Server, rules quorum.Rules, verify func(quorum.Server) error,
+) (quorum.Change, map[string]string) {
+	view := observe()
+	view.Requests = requests
 	change, why := quorum.Next(view, rules)
 	if change.Kind == quorum.None || change.Kind == quorum.Demote { // a server can undo its demotion
 		return change, why
 	}
 	request := change.Request
 	if err := verify(request); err != nil {
-		view.Requests = slices.DeleteFunc(view.Requests, func(s quorum.Server) bool { return s.ID == request.ID })
-		change, why = nextVerified(view, rules, verify)
+		rest := slices.DeleteFunc(slices.Clone(requests), func(s quorum.Server) bool { return s.ID == request.ID })
+		change, why = nextVerified(observe, rest, rules, verify)
 		why[request.ID] = err.Error()
 	}
 	return change, why

@@ -63,11 +63,13 @@ func TestUnverifiedRequestBlocksNothing(t *testing.T) {
 		"f added as a non-voter":   {voter("e"), voter("f")},
 		"d demoted to a non-voter": {voter("e")},
 	} {
-		view := &quorum.Membership{
-			Self: "a", Servers: []quorum.Server{voter("a"), voter("b"), voter("c"), voter("d")},
-			Health: map[string]quorum.Health{"d": {Silent: time.Hour}}, Requests: requests,
+		silent := "c" // it returns during the verification, and d fails
+		observe := func() *quorum.Membership {
+			health := map[string]quorum.Health{silent: {Silent: time.Hour}}
+			silent = "d"
+			return &quorum.Membership{Self: "a", Servers: []quorum.Server{voter("a"), voter("b"), voter("c"), voter("d")}, Health: health}
 		}
-		change, why := nextVerified(view, quorum.Rules{DemoteAfter: time.Minute}, verify)
+		change, why := nextVerified(observe, requests, quorum.Rules{DemoteAfter: time.Minute}, verify)
 		if describe(change) != want || why["e"] != "unreachable" {
 			t.Errorf("got %q and %v, want %q", describe(change), why, want)
 		}
