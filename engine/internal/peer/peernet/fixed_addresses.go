@@ -7,13 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"time"
 )
 
 // callBackTimeout is how long an unreachable configured address delays a new process. It allows for one retransmission.
 const callBackTimeout = 1500 * time.Millisecond
-
-var errOriginalResponds = errors.New("another process responds")
 
 // FixAddresses declares that servers do not move from the addresses in SetServers.
 func (m *Mux) FixAddresses() { m.fixedAddresses.Store(true) }
@@ -35,23 +34,38 @@ func (m *Mux) fixedAddress(node string) string {
 
 // callBack refuses a new process if another one responds at the server's fixed address. The address that p states is no
 // evidence, because a copy has the configuration of its original. After a restart, the call reaches p itself, and accepts it.
-func (m *Mux) callBack(partition string, p process) error {
+func (m *Mux) callBack(partition string, p process, after moment) error {
 	node := NodeOf(p.Server)
 	address := m.fixedAddress(node)
 	if address == "" || !m.processes.wouldReplace(partition, p) {
 		return nil
 	}
 	m.knowsLineages.Store(node, true) // it has stated a process
+	m.processes.challenge(partition, p.Server)
 	ctx, cancel := context.WithCancel(m.ctx) // a deadline would not limit the preamble
 	defer cancel()
 	defer time.AfterFunc(callBackTimeout, cancel).Stop()
 	conn, err := m.Dial(ctx, Peer{p.Server, address}, Route{KindRaft, partition})
-	if err == nil {
+	switch {
+	case err == nil:
 		_ = conn.Close()
-	}
-	responds := err == nil || !errors.Is(err, ErrRejected) && m.Reaches(node, address)
-	if responds && m.processes.wouldReplace(partition, p) {
-		return fmt.Errorf("%w as server %s, at %s: stop the new one, which may run on a copy of its store", errOriginalResponds, p.Server, address)
+		return m.processes.keepCurrent(partition, p, after)
+	case !errors.Is(err, ErrRejected) && m.Reaches(node, address) && m.processes.wouldReplace(partition, p):
+		return fmt.Errorf("server %s responds to pings at %s, so a new process is accepted only there", p.Server, address)
 	}
 	return nil
+}
+
+// dialFixed repeats a failed dial at the server's fixed address, because a copy may have announced another one.
+func (m *Mux) dialFixed(ctx context.Context, to Peer, r Route, failure error) (net.Conn, error) {
+	node := NodeOf(to.ID)
+	fixed := Peer{to.ID, m.fixedAddress(node)}
+	if !r.Kind.fenced() || fixed == to || !m.Reaches(node, fixed.Addr) {
+		return nil, failure
+	}
+	conn, err := m.dial(ctx, m.connectorFor(fixed, r), fixed, r)
+	if err != nil {
+		return nil, failure
+	}
+	return conn, nil
 }

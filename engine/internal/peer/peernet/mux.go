@@ -469,11 +469,10 @@ func (m *Mux) permitFor(r Route) (permit, error) {
 // limits only connecting and TLS.
 func (m *Mux) Dial(ctx context.Context, to Peer, r Route) (net.Conn, error) {
 	conn, err := m.dial(ctx, m.connectorFor(to, r), to, r)
-	if errors.Is(err, errOriginalResponds) { // a copy has announced this address
-		to.Addr = m.fixedAddress(NodeOf(to.ID))
-		return m.dial(ctx, m.connectorFor(to, r), to, r)
+	if err != nil {
+		return m.dialFixed(ctx, to, r, err)
 	}
-	return conn, err
+	return conn, nil
 }
 
 // A connectFunc opens a connection to the server port at an address.

@@ -57,6 +57,8 @@ type succession struct {
 	since   moment
 	conns   *ConnSet // of current
 	former  []string // IDs, the oldest first
+	// confirmed is whether current has completed a handshake since the last challenge.
+	confirmed bool
 
 	duplicate process // the last one that was refused
 	refusedAt time.Time
@@ -87,6 +89,7 @@ func (ps *processes) accept(partition string, p process, after moment) (*ConnSet
 	s := ps.successionLocked(serverKey{partition, p.Server})
 	switch {
 	case p.ID == s.current.ID:
+		s.confirmed = true
 		return s.conns, nil
 	case after < s.since: // it may have died before the current one started
 		return nil, errOvertaken
@@ -100,6 +103,28 @@ func (ps *processes) accept(partition string, p process, after moment) (*ConnSet
 	ps.mu.now++
 	s.current, s.since, s.conns = p, ps.mu.now, new(ConnSet)
 	return s.conns, nil
+}
+
+// challenge forgets that the current process of a server is alive.
+func (ps *processes) challenge(partition, server string) {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	ps.successionLocked(serverKey{partition, server}).confirmed = false
+}
+
+// keepCurrent is accept for a process that may not replace the current one. It is a duplicate only if that one has responded
+// to a challenge.
+func (ps *processes) keepCurrent(partition string, p process, after moment) error {
+	ps.mu.Lock()
+	defer ps.mu.Unlock()
+	s := ps.successionLocked(serverKey{partition, p.Server})
+	switch {
+	case p.ID == s.current.ID:
+		return nil
+	case after < s.since, !s.confirmed:
+		return errOvertaken
+	}
+	return s.refuse(p)
 }
 
 // wouldReplace reports whether p is a new process of a server that already has one.

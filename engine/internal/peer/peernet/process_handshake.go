@@ -79,7 +79,7 @@ func (m *Mux) identifyCaller(conn net.Conn, p *preamble, own *process, serve fun
 	case verdict != callerAccepts:
 		return nil, fmt.Errorf("%w: it responded with %x", errHandshake, verdict)
 	}
-	if err := m.callBack(p.partition, *p.process); err != nil {
+	if err := m.callBack(p.partition, *p.process, after); err != nil {
 		return nil, err
 	}
 	conns, err := m.processes.accept(p.partition, *p.process, after) // screenCaller informs it of a refusal when it retries
@@ -104,7 +104,7 @@ func (m *Mux) identifyAcceptor(conn net.Conn, to Peer, partition string, after m
 	var conns *ConnSet
 	err := m.processes.screen(partition, p, m.Reaches)
 	if err == nil && to.Addr != m.fixedAddress(node) {
-		err = m.callBack(partition, p)
+		err = m.callBack(partition, p, after)
 	}
 	if err == nil {
 		conns, err = m.processes.accept(partition, p, after)

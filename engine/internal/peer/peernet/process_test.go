@@ -112,11 +112,12 @@ func TestCopyWithFixedAddresses(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := &mesh{listeners: map[string]*Listener{}, open: map[[2]string][]net.Conn{}}
 		route, served := Route{KindRaft, "default"}, make(chan string, 16)
+		exited := make(chan string, 16)
 		start := func(node, address, peer string) *Mux {
 			n.listeners[address] = NewListener(Addr(address))
 			m := NewMux(Options{
 				Node: node, Address: node, Servers: []contract.Server{{Name: peer, Address: peer}}, Network: meshPort{n, address},
-				Logger: hclog.NewNullLogger(), OnCopy: func(err error) { t.Errorf("%s exits: %v", address, err) },
+				Logger: hclog.NewNullLogger(), OnCopy: func(error) { exited <- address },
 			})
 			if err := m.Listen(address); err != nil {
 				t.Fatal(err)
@@ -147,12 +148,16 @@ func TestCopyWithFixedAddresses(t *testing.T) {
 		if !accepted(original) || accepted(copied) || !accepted(original) {
 			t.Fatal("the copy has displaced the original")
 		}
+		if accepted(copied) || <-exited != "elsewhere" || len(observer.Duplicates()) != 1 {
+			t.Fatal("the copy is not stopped and reported")
+		}
+		time.Sleep(suspectAfter) // for the first ping
+		start("b", "elsewhere", "a")
 		if _, err := observer.Dial(t.Context(), Peer{"b", "elsewhere"}, route); err != nil || !accepted(original) {
 			t.Fatalf("the address that the copy announces has displaced the original: %v", err)
 		}
-		time.Sleep(suspectAfter) // for the first ping
 		original.Pause()
-		_ = accepted(copied)
+		_ = accepted(start("b", "elsewhere", "a"))
 		time.Sleep(callBackTimeout)
 		synctest.Wait()
 		original.Serve()
