@@ -59,6 +59,8 @@ func recoverLostWrites(o *operator) {
 	o.ops.until(prints(o.quoted("holdfast status")+" -json", "lost_writes"))
 	o.ops.fails("holdfast kv get config/greeting")
 	o.owner.until("grep config/greeting " + o.path("b", "data1/store/raft/default/diverged.txt"))
+	replacing := o.replacingStoreOfB("terraform plan")
+	o.ops.run(prints("holdfast status", "replace_store"))
 
 	o.engine("b", "stop")
 	server := o.on("b")
@@ -66,8 +68,7 @@ func recoverLostWrites(o *operator) {
 	o.ops.run("cp " + server.dir + "/lost.snap .")
 	o.ops.follow(restoreLostWrites)
 
-	o.engine("b", "start")
-	o.apply(o.replacingStoreOfB("terraform plan"))
+	o.apply(replacing)
 	o.awaitKey("config/greeting")
 	o.awaitKey("app/later")
 	o.recovered()

@@ -53,7 +53,7 @@ func howToReplace(r *api.NodeStores, partition string) string {
 			}
 		}
 	}
-	return "To see the ID of its store, start its engine, which stays quarantined."
+	return "The store's ID is in its file holdfast-store.json."
 }
 
 func lostIn(h *api.StateHash) []api.LostWrites {
