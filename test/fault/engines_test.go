@@ -178,7 +178,7 @@ func (es *engines) start(t *testing.T, seed uint64, servers int) {
 		running.Go(func() { e.supervise(t.Context()) })
 	}
 	es.setUp()
-	if es.released != "" {
+	if es.released != "" && es.scheduled == nil {
 		es.all[0].install("")
 	}
 	es.report(t, seed)

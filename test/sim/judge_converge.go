@@ -158,9 +158,6 @@ func (w *world) sameHashes(i int) error {
 	if len(w.members()) == 1 { // a single server computes no hash
 		return nil
 	}
-	if len(w.members()) == 1 { // a single server computes none
-		return nil
-	}
 	var first *api.StateHash
 	for _, s := range w.members() {
 		n := s.running()

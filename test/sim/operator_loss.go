@@ -96,13 +96,15 @@ func (w *world) judgeLossReport() {
 	}
 }
 
+const reportedLosses = "losses that the status reported"
+
 // replaceQuarantined gives the quarantined servers empty stores. Without a quorum, it recovers the cluster first.
 func (w *world) replaceQuarantined() {
 	serving, quarantined := w.divideByQuarantine()
 	if w.Failed() || len(quarantined) == 0 {
 		return
 	}
-	w.Count("losses that the status reported")
+	w.Count(reportedLosses)
 	if len(serving) > len(quarantined) {
 		down(quarantined, (*machine).reset)()
 		w.awaitMembers(slices.Concat(serving, quarantined))

@@ -73,7 +73,12 @@ func forEachFile(t *testing.T, pattern string, test func(t *testing.T, s schedul
 //
 //holdfast:suite sim
 func TestKept(t *testing.T) {
-	forEachFile(t, cmp.Or(*scheduleFile, "testdata/*.txt"), func(t *testing.T, s schedule.Schedule, _ string) { mustHold(t, s) })
+	forEachFile(t, cmp.Or(*scheduleFile, "testdata/*.txt"), func(t *testing.T, s schedule.Schedule, _ string) {
+		summary := mustHold(t, s)
+		if strings.Contains(t.Name(), "/lost-writes") && summary.Counts[reportedLosses] == 0 {
+			t.Error("the schedule has lost no write")
+		}
+	})
 }
 
 // TestJudgeFinds runs schedules that break an assumption. Their first line is a pattern for the finding.

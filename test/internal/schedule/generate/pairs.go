@@ -77,7 +77,7 @@ func Paired(p Pair) schedule.Schedule {
 	if second.prepare != nil {
 		second.prepare(s)
 	}
-	if p.Fault == baddisk.Stall {
+	if p.Fault.Blocks() {
 		s.wait(baddisk.ArmTime) // the judge then requires the victim's vote
 	}
 	if p.Moment == Before {
@@ -94,7 +94,10 @@ func Paired(p Pair) schedule.Schedule {
 		second.begin(s)
 	}
 	s.wait(beyondOutage)
-	s.add(event{Verb: schedule.AwaitWrite, Time: beyondMaxSync}) // longer than the judge allows a majority to take
+	s.add(event{Verb: schedule.AwaitWrite, Time: beyondMaxSync})                               // longer than the judge allows a majority to take
+	if second.needsVote && p.Servers >= minServers && (p.Fault.Blocks() || p.Fault.Delays()) { // one working disk is enough
+		s.add(event{Verb: schedule.Put, Text: "despite-both"})
+	}
 	return s.Schedule
 }
 

@@ -22,12 +22,13 @@ const behindLabel = "behind"
 var seconds = map[Second]struct {
 	servers        []int // the sizes of cluster in which it can occur; five servers leave no spare machine
 	prepare, begin func(*pairScript)
+	needsVote      bool // the victim keeps running, and every majority includes it
 }{
-	"peer-fails":            {servers: []int{2, 3, 5}, begin: (*pairScript).killPeers},
+	"peer-fails":            {servers: []int{2, 3, 5}, begin: (*pairScript).killPeers, needsVote: true},
 	"witness-returns-late":  {servers: []int{3, 5}, prepare: (*pairScript).killPeers, begin: (*pairScript).returnLate},
 	"peer-needs-snapshot":   {servers: []int{3, 5}, prepare: leaveBehind(peer), begin: (*pairScript).reconnect},
 	"victim-needs-snapshot": {servers: []int{3, 5}, prepare: leaveBehind(victim), begin: (*pairScript).reconnect},
-	"partition":             {servers: []int{2, 3, 5}, begin: (*pairScript).cutOffPeers},
+	"partition":             {servers: []int{2, 3, 5}, begin: (*pairScript).cutOffPeers, needsVote: true},
 	"power-cut":             {servers: []int{1, 2, 3, 5}, begin: (*pairScript).cutAllPower},
 	"copy":                  {servers: []int{2, 3}, begin: (*pairScript).copyPeer},
 	"addition":              {servers: []int{1, 2, 3}, begin: (*pairScript).addSpare},
