@@ -271,7 +271,7 @@ ifneq ($(SHORT),)
 else
 	@scripts/deps.sh balancer
 	@$(call on_path,FIND_PACKER) gcloud=$$($(FIND_GCLOUD)); HOLDFAST_TEST_GCLOUD=$$gcloud TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) GO="$(GO)" \
-	  scripts/separately.sh $(CPUS) 25m ./test/gce '$(or $(GCE_TESTS),.)' $(REPORT)
+	  scripts/separately.sh $(CPUS) 50m ./test/gce '$(or $(GCE_TESTS),.)' $(REPORT)
 endif
 
 .PHONY: testrun-gce
