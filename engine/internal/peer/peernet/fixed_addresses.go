@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"time"
 )
 
@@ -56,16 +55,9 @@ func (m *Mux) callBack(partition string, p process, after moment) error {
 	return nil
 }
 
-// dialFixed repeats a failed dial at the server's fixed address, because a copy may have announced another one.
-func (m *Mux) dialFixed(ctx context.Context, to Peer, r Route, failure error) (net.Conn, error) {
+// atFixedAddress returns a server's fixed address if it responds there, and to has another one, which a copy may have announced.
+func (m *Mux) atFixedAddress(to Peer) (Peer, bool) {
 	node := NodeOf(to.ID)
 	fixed := Peer{to.ID, m.fixedAddress(node)}
-	if !r.Kind.fenced() || fixed == to || !m.Reaches(node, fixed.Addr) {
-		return nil, failure
-	}
-	conn, err := m.dial(ctx, m.connectorFor(fixed, r), fixed, r)
-	if err != nil {
-		return nil, failure
-	}
-	return conn, nil
+	return fixed, fixed != to && m.Reaches(node, fixed.Addr)
 }

@@ -468,11 +468,12 @@ func (m *Mux) permitFor(r Route) (permit, error) {
 // Dial connects to another node and performs the handshake for a route. Canceling ctx aborts it, but the deadline of ctx
 // limits only connecting and TLS.
 func (m *Mux) Dial(ctx context.Context, to Peer, r Route) (net.Conn, error) {
-	conn, err := m.dial(ctx, m.connectorFor(to, r), to, r)
-	if err != nil {
-		return m.dialFixed(ctx, to, r, err)
+	if fixed, responds := m.atFixedAddress(to); responds && r.Kind.fenced() {
+		if conn, err := m.dial(ctx, m.connectorFor(fixed, r), fixed, r); err == nil {
+			return conn, nil
+		}
 	}
-	return conn, nil
+	return m.dial(ctx, m.connectorFor(to, r), to, r)
 }
 
 // A connectFunc opens a connection to the server port at an address.

@@ -168,6 +168,14 @@ func (s *succession) refuse(p process) error {
 	return fmt.Errorf("server %s at %s is refused: %w, at %s", p.Server, p.Address, errReplacedProcess, s.current.Address)
 }
 
+func (s *succession) describeRefusal() string {
+	at := s.refusedAt.UTC().Format(time.RFC3339)
+	if s.duplicate.Address == s.current.Address {
+		return fmt.Sprintf("both announce %s, and the one that was refused at %s has exited with that error", s.current.Address, at)
+	}
+	return fmt.Sprintf("the one at %s was refused at %s, and the current one is at %s", s.duplicate.Address, at, s.current.Address)
+}
+
 // Duplicates reports the nodes of which this server has recently seen two live processes.
 func (m *Mux) Duplicates() (found []*api.Problem) {
 	m.processes.mu.Lock()
@@ -184,8 +192,7 @@ func (m *Mux) Duplicates() (found []*api.Problem) {
 		found = append(found, &api.Problem{
 			Kind: string(health.DuplicateServer), Failing: time.Since(s.refusedAt) < duplicateAlarm,
 			What: fmt.Sprintf("two processes have run as server %s at the same time", node),
-			Why: fmt.Sprintf("the one at %s was refused at %s, and the current one is at %s",
-				s.duplicate.Address, s.refusedAt.UTC().Format(time.RFC3339), s.current.Address),
+			Why:  s.describeRefusal(),
 			Next: "One machine has a copy of the other's disk. Keep one of them turned off, and keep both disks until the cluster is healthy",
 		})
 	}

@@ -156,6 +156,10 @@ func TestCopyWithFixedAddresses(t *testing.T) {
 		if _, err := observer.Dial(t.Context(), Peer{"b", "elsewhere"}, route); err != nil || !accepted(original) {
 			t.Fatalf("the address that the copy announces has displaced the original: %v", err)
 		}
+		start("b", "elsewhere", "a")
+		if _, err := observer.dial(t.Context(), observer.connectorFor(Peer{}, route), Peer{"b", "elsewhere"}, route); err == nil {
+			t.Fatal("a call to the copy has accepted it")
+		}
 		original.Pause()
 		_ = accepted(start("b", "elsewhere", "a"))
 		time.Sleep(callBackTimeout)
@@ -166,6 +170,11 @@ func TestCopyWithFixedAddresses(t *testing.T) {
 		}
 		if !accepted(start("b", "b", "a")) {
 			t.Error("a new process at the configured address has to wait")
+		}
+		for len(exited) > 0 {
+			if address := <-exited; address != "elsewhere" {
+				t.Errorf("%s has exited", address)
+			}
 		}
 	})
 }
