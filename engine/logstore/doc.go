@@ -21,7 +21,7 @@
 // OpenReadOnly is for tools that inspect the log of a stopped engine. It modifies no file, and neither does OpenRemains,
 // which reads a log that is too damaged to open.
 //
-// Callers add the higher layers: the cache of recent entries (raft.NewLogCache, unless raft_logstore.disable_log_cache
+// Callers add the higher layers: the cache of recent entries (unless raft_logstore.disable_log_cache
 // is set), verification against the leader's log, and failover to a side disk. A Store does not reopen itself after an
 // error; the caller must do that.
 package logstore

@@ -3,6 +3,7 @@
 
 // Package raftlog contains the layers between raft and its log and snapshot stores.
 //
+// Cache keeps the newest entries in memory.
 // Guard corrects raft where its memory and its log disagree, and intercepts corrupt entries. Checkpoints
 // verifies the log against the leader's. Snapshots verifies the files of snapshots. Compactor limits the log in bytes,
 // writes and restores snapshots, admits those that fit, and reports when the disk has no space for new data.

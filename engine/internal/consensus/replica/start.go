@@ -101,9 +101,7 @@ func (r *Replica) Start(id string, peers Peers) error {
 // startRaft puts the cache and the guard on top of a log and starts raft. It returns the log below the guard.
 func (r *Replica) startRaft(entries raft.LogStore) (_ raft.LogStore, err error) {
 	if !r.opts.LogStore.DisableLogCache {
-		if entries, err = raft.NewLogCache(logCacheEntries(r.opts.Memory), entries); err != nil {
-			return nil, err
-		}
+		entries = raftlog.NewCache(entries, logCacheEntries(r.opts.Memory), r.running.Applied)
 	}
 	guard := &raftlog.Guard{
 		LogStore: entries, Snapshots: r.snapshots, Refused: r.failAndBlock, Applied: r.running.Applied, Inspect: r.inspectAtStart,
