@@ -5,28 +5,31 @@ package daemon
 
 import (
 	"context"
+	"runtime"
 	"runtime/debug"
 	"runtime/metrics"
-	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/cpus"
 )
 
-// An engine's live heap consists mostly of its keys, and every write also creates garbage. While the heap is small, a
-// high GC percentage trades memory for throughput. A heap of several gigabytes must not grow fourfold between
-// collections, because the kernel would kill the engine first.
+// Garbage trades memory for CPU time. The cost of a collection follows the memory that has pointers, and the values of keys have
+// none, so a heap of values is collected sooner than a catalog of the same size. A heap of several gigabytes must not grow
+// fourfold between collections, because the kernel would kill the engine first.
 const (
 	maxGCPercent = 300
 	minGCPercent = 50
-	// garbageBytes is the target amount of garbage per collection, within those two limits.
-	garbageBytes = 512 << 20
+	// Within those two limits, the garbage per collection is a multiple of the memory that the collector scans.
+	garbagePerScanned      = 3
+	minGarbage, maxGarbage = 64 << 20, 512 << 20
 )
 
-// gcPercent returns the GOGC value for a live heap of the given size in bytes.
-func gcPercent(live uint64) int {
+// gcPercent returns the GOGC value for a live heap, of which the collector has to scan a part. Both are in bytes.
+func gcPercent(live, scanned uint64) int {
 	const step = 25 // coarse, because each change briefly stops the world
-	return int(min(max(100*garbageBytes/max(live, 1)/step*step, minGCPercent), maxGCPercent))
+	garbage := min(max(garbagePerScanned*scanned, minGarbage), maxGarbage)
+	percent := 100 * garbage / max(live, 1) / step * step
+	return int(min(max(percent, minGCPercent), maxGCPercent))
 }
 
 // programBytes is approximately the resident size of the executable, which Go's runtime does not count.
@@ -55,19 +58,18 @@ func addSpareProcessors(env *command.Env) {
 	}
 }
 
-// paceCollector adjusts the garbage collector to the heap and to the available memory until ctx is done. It does not
-// override GOGC or GOMEMLIMIT. memory is 0 if it is unknown.
+// paceCollector adjusts the garbage collector to the heap and to the available memory after each collection, until ctx is
+// done. It does not override GOGC or GOMEMLIMIT. memory is 0 if it is unknown.
 func paceCollector(ctx context.Context, env *command.Env, memory int64) {
 	if env.Getenv("GOMEMLIMIT") != "" {
 		return
 	}
-	tick := time.NewTicker(time.Second)
-	defer tick.Stop()
-	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
+	sample := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
 	for percent, limit := 0, int64(0); ; {
+		collected := nextCollection()
 		metrics.Read(sample)
-		live := sample[0].Value.Uint64()
-		if next := gcPercent(live); next != percent && env.Getenv("GOGC") == "" {
+		live, scanned := sample[0].Value.Uint64(), sample[1].Value.Uint64()
+		if next := gcPercent(live, scanned); next != percent && env.Getenv("GOGC") == "" {
 			percent = next
 			debug.SetGCPercent(percent)
 		}
@@ -76,9 +78,17 @@ func paceCollector(ctx context.Context, env *command.Env, memory int64) {
 			debug.SetMemoryLimit(limit)
 		}
 		select {
-		case <-tick.C:
+		case <-collected:
 		case <-ctx.Done():
 			return
 		}
 	}
+}
+
+// nextCollection returns a channel that is closed after the next garbage collection that starts.
+func nextCollection() <-chan struct{} {
+	collected := make(chan struct{})
+	garbage := new(*byte) // a small object without pointers could share its allocation with a live one
+	runtime.AddCleanup(garbage, func(c chan struct{}) { close(c) }, collected)
+	return collected
 }
