@@ -247,11 +247,11 @@ func (f *frame) decode(b []byte) ([]byte, error) {
 	case f.op.hasSession():
 		f.session = r.Bytes()
 	case f.op.hasTxn():
-		ops, err := decodeTxn(f.value, f.op.lastVerb())
+		_, keys, err := checkTxn(f.value, f.op.lastVerb())
 		if err != nil {
 			return nil, err
 		}
-		f.keys = slices.ContainsFunc(ops, func(o txnOp) bool { return o.verb <= lastKeyVerb })
+		f.keys = keys
 	case opDefs[f.op].checkValue != nil:
 		if err := opDefs[f.op].checkValue(f.value); err != nil {
 			return nil, err

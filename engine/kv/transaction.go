@@ -139,6 +139,12 @@ type TxnError struct {
 //
 //	1 verb │ str key │ str value │ uv flags │ uv index │ str session
 func AppendTxn(dst []byte, ops []TxnOp) []byte {
+	const numberBytes = 16 // of a usual operation
+	size := 0
+	for i := range ops {
+		size += len(ops[i].Key) + len(ops[i].Value) + len(ops[i].Session) + numberBytes
+	}
+	dst = slices.Grow(dst, size) // growing by steps would copy the values several times
 	for i := range ops {
 		o := &ops[i]
 		dst = wire.AppendString(append(dst, byte(o.Verb)), o.Key)
@@ -157,24 +163,41 @@ type txnOp struct {
 	flags, index        uint64
 }
 
-// decodeTxn decodes operations, and rejects verbs above last.
-func decodeTxn(b []byte, last Verb) ([]txnOp, error) {
+func readTxnOp(r *wire.Reader) txnOp {
+	return txnOp{verb: Verb(r.Byte()), key: r.Bytes(), value: r.Bytes(), flags: r.Uvarint(), index: r.Uvarint(), session: r.Bytes()}
+}
+
+// checkTxn rejects malformed operations, and verbs above last. It returns their number, and whether any is about keys.
+func checkTxn(b []byte, last Verb) (n int, keys bool, err error) {
 	r := wire.Reader{Rest: b}
-	var ops []txnOp
-	for len(r.Rest) > 0 {
-		o := txnOp{verb: Verb(r.Byte()), key: r.Bytes(), value: r.Bytes(), flags: r.Uvarint(), index: r.Uvarint(), session: r.Bytes()}
+	for ; len(r.Rest) > 0; n++ {
+		o := readTxnOp(&r)
 		if !r.Failed && (o.verb == 0 || o.verb > last) {
-			return nil, fmt.Errorf("%w: unknown verb %d", ErrVersion, o.verb)
+			return 0, false, fmt.Errorf("%w: unknown verb %d", ErrVersion, o.verb)
 		}
 		if t, act, ok := o.verb.catalog(); ok && (act == actSet || act == actCAS) {
 			if _, ok := decodeCatalogRow(t, o.value); !ok {
 				r.Fail()
 			}
 		}
-		ops = append(ops, o)
+		keys = keys || o.verb <= lastKeyVerb
 	}
 	if r.Failed {
-		return nil, fmt.Errorf("%w: malformed transaction", ErrCorrupt)
+		return 0, false, fmt.Errorf("%w: malformed transaction", ErrCorrupt)
+	}
+	return n, keys, nil
+}
+
+// decodeTxn decodes the operations that checkTxn accepts.
+func decodeTxn(b []byte, last Verb) ([]txnOp, error) {
+	n, _, err := checkTxn(b, last)
+	if err != nil {
+		return nil, err
+	}
+	r := wire.Reader{Rest: b}
+	ops := make([]txnOp, n)
+	for i := range ops {
+		ops[i] = readTxnOp(&r)
 	}
 	return ops, nil
 }
