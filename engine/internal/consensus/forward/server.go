@@ -89,7 +89,7 @@ func (s *serverConn) serve(req request, wg *sync.WaitGroup) {
 	switch {
 	case req.kind == KindApply:
 		if err := kv.CheckCommand(req.body); err != nil {
-			to.Send(&Reply{Outcome: Refused, Text: err.Error()})
+			s.reply(req.id, req.kind, &Reply{Outcome: Refused, Text: err.Error()}) // to.Send would move every sink to the heap
 			return
 		}
 		s.handler.Serve(req.kind, req.body, to)

@@ -50,6 +50,7 @@ type coalescer struct {
 		futures   []proposal  // for listen
 		launching bool        // a submitter is about to call launchLocked
 		launched  time.Time   // when the newest entry was launched
+		lastCount int         // the number of its commands
 		timer     *time.Timer // calls launchLocked when the next entry is due; nil unless it is running
 		closed    bool
 	}
@@ -120,7 +121,7 @@ func (c *coalescer) entryLocked(size, work int) (*entry, error) {
 		return nil, contract.ErrStopping
 	case backlog >= backlogBytes && weight*expressRatio <= backlog/c.mu.commands && (c.mu.express == nil || c.mu.express.fits(weight, contract.MaxEntryBytes)):
 		if c.mu.express == nil {
-			c.mu.express = c.newEntry(size)
+			c.mu.express = c.newEntryLocked(size)
 		}
 		return c.mu.express, nil
 	case c.mu.bytes+size > contract.MaxQueuedBytes:
@@ -131,7 +132,7 @@ func (c *coalescer) entryLocked(size, work int) (*entry, error) {
 		limit /= 2
 	}
 	if n := len(c.mu.waiting); n == 0 || !c.mu.waiting[n-1].fits(weight, limit) {
-		c.mu.waiting = append(c.mu.waiting, c.newEntry(size))
+		c.mu.waiting = append(c.mu.waiting, c.newEntryLocked(size))
 	}
 	c.mu.bytes += size
 	c.mu.work += work
@@ -139,9 +140,15 @@ func (c *coalescer) entryLocked(size, work int) (*entry, error) {
 	return c.mu.waiting[len(c.mu.waiting)-1], nil
 }
 
-// newEntry returns an entry with capacity for a command. Raft keeps its buffer in the log cache, so it is never reused.
-func (c *coalescer) newEntry(size int) *entry {
-	return &entry{data: c.header(make([]byte, 0, max(512, size+16)))}
+// maxSpareBytes limits the capacity that a new entry reserves for later commands.
+const maxSpareBytes = 32 << 10
+
+// newEntryLocked returns an entry with capacity for a command, and for as many more of its size as the last entry had. Raft keeps
+// its buffer in the log cache, so it is never reused.
+func (c *coalescer) newEntryLocked(size int) *entry {
+	const headerBytes = 16
+	commands := 1 + min(c.mu.lastCount, maxSpareBytes/max(size, 1))
+	return &entry{data: c.header(make([]byte, 0, headerBytes+commands*size)), sinks: make([]forward.Sink, 0, commands)}
 }
 
 func (e *entry) fits(weight, limit int) bool { return len(e.data)+e.work+weight <= limit }
@@ -193,6 +200,7 @@ func (c *coalescer) launchLocked() {
 	for c.dueLocked() {
 		e := c.nextLocked()
 		c.mu.launched = time.Now()
+		c.mu.lastCount = len(e.sinks)
 		kv.StampBatch(e.data, c.timeOfDay())
 		c.mu.inFlight = append(c.mu.inFlight, e)
 		c.mu.futures = append(c.mu.futures, proposal{e, c.apply(e.data)})
