@@ -25,6 +25,8 @@ type cell struct {
 	LoadCPU time.Duration `json:"load_cpu_per_op_ns"`
 	// WakeUps is the number of thread wake-ups per operation, summed over all nodes.
 	WakeUps float64 `json:"wake_ups_per_op"`
+	// Resident is the mean resident memory of a node afterwards.
+	Resident int64 `json:"resident_bytes"`
 }
 
 // kind identifies the cells that are comparable across rounds and systems.
@@ -104,6 +106,7 @@ func measure(ctx context.Context, o options) (*report, error) {
 		if c.Errors > 0 {
 			return nil, fmt.Errorf("%s: %d of %d keys were not written, first: %s", s.name, c.Errors, o.keys, c.FirstError)
 		}
+		r.Fills = append(r.Fills, c)
 	}
 	for round := range o.rounds {
 		bare, err := measureRaw(ctx, systems[0].disks, o.valueSize, rawDuration)

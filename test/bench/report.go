@@ -22,6 +22,7 @@ type report struct {
 	Setup   setup   `json:"setup"`
 	Raw     []raw   `json:"raw"` // by round
 	Cells   []cell  `json:"cells"`
+	Fills   []cell  `json:"fills"` // the first write of all keys, by system
 	kinds   []kind
 }
 
@@ -141,6 +142,9 @@ func (r *report) writeText(w io.Writer) error {
 		map[bool]string{true: " by net/http"}[r.Setup.Plain])
 	fmt.Fprintf(w, "medians of %d rounds of %v after %v of warm-up, max the worst of them; ratios are medians of each round's ratio\n", r.Setup.Rounds, r.Setup.Duration, r.Setup.Warmup)
 	fmt.Fprintf(w, "Linux %s, %d CPUs shared by the nodes and the load\n\n", r.Machine.Kernel, r.Machine.Processors)
+	for _, c := range r.Fills {
+		fmt.Fprintf(w, "resident memory of a node of %s after writing each key once: %d MiB\n", c.System, c.Resident>>20)
+	}
 	together := median(r.Raw, func(b raw) time.Duration { return b.Together.P50 })
 	fmt.Fprintf(w, "bare disk, append %d bytes and fdatasync: p50 %s in a zeroed file, %s in an allocated one, %s on the disks of all nodes concurrently\n\n",
 		r.Setup.ValueSize, short(zeroed), short(allocated), short(together))

@@ -192,6 +192,7 @@ func (s *system) run(ctx context.Context, o options, spec load.Spec) (cell, erro
 		return cell{}, err
 	}
 	c := cell{System: s.name, Operation: spec.Operation, Consistency: spec.Consistency, Clients: spec.Clients, Result: r}
+	c.Resident = after.Resident / int64(len(s.processes))
 	// CPU time covers the whole run including the warm-up, so estimate the number of operations for the same period.
 	active := spec.Warmup + spec.Duration // no operations are sent while the load generator starts and exits
 	if spec.Operation == load.Fill {

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Command snapshots measures how long it takes to save and restore many keys, and how that affects concurrent writes.
-// It then measures the start of a server that has these keys. It runs three engines on the local machine, in a
-// directory that it removes afterwards.
+// It then measures the start of a server that has these keys, and of one that must fetch them. It runs three engines on the
+// local machine, in a directory that it removes afterwards.
 package main
 
 import (
@@ -19,6 +19,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -88,7 +89,7 @@ func run(ctx context.Context, o *options) (err error) {
 	}
 	fmt.Fprintf(os.Stderr, "%d keys of %d bytes were written and saved in %v\n", o.keys, o.value, time.Since(begun).Round(time.Second))
 	if !o.json {
-		fmt.Printf("%-16s %8s %9s %7s %9s %9s %9s %10s %12s\n", "", "takes", "writes", "errors", "p99", "worst", "worst at", "bare disk", "peak memory")
+		fmt.Printf("%-16s %8s %9s %7s %9s %9s %9s %10s %12s %9s\n", "", "takes", "writes", "errors", "p99", "worst", "worst at", "bare disk", "peak memory", "CPU time")
 	}
 	restore := func(ctx context.Context) error {
 		return c.command(ctx, c.follower, "snapshot", "restore", "-other-cluster", file)
@@ -108,7 +109,15 @@ func run(ctx context.Context, o *options) (err error) {
 			return fmt.Errorf("%s: %w", step.name, err)
 		}
 	}
-	return c.restart(ctx, c.follower)
+	c.engines[c.follower].Kill()
+	if err := c.restart(ctx, "start", c.follower); err != nil {
+		return err
+	}
+	c.engines[c.follower].Kill()
+	if err := os.RemoveAll(c.store(c.follower)); err != nil {
+		return err
+	}
+	return c.restart(ctx, "catch-up", c.follower)
 }
 
 // A result is what was measured during one step.
@@ -121,20 +130,25 @@ type result struct {
 	WorstAt time.Duration    `json:"worst_at_ns"`
 	Bare    baredisk.Latency `json:"bare_disk"`
 	Memory  int64            `json:"peak_memory_bytes"` // of the engine that had the most
+	CPU     time.Duration    `json:"cpu_ns"`            // of all engines
 }
 
 func (o *options) report(r result) error {
 	if r.Keys, r.Value = o.keys, o.value; o.json {
 		return json.NewEncoder(os.Stdout).Encode(r)
 	}
-	_, err := fmt.Printf("%-16s %7.1fs %9d %7d %9v %9v %8.1fs %10v %9d MB\n", r.Step, r.Took.Seconds(), r.Writes.Acknowledged, r.Writes.Errors,
-		r.Writes.P99.Round(time.Millisecond), r.Writes.Worst.Round(time.Millisecond), r.WorstAt.Seconds(), r.Bare.Worst.Round(time.Millisecond), r.Memory/1e6)
+	_, err := fmt.Printf("%-16s %7.1fs %9d %7d %9v %9v %8.1fs %10v %9d MB %8.2fs\n", r.Step, r.Took.Seconds(), r.Writes.Acknowledged, r.Writes.Errors,
+		r.Writes.P99.Round(time.Millisecond), r.Writes.Worst.Round(time.Millisecond), r.WorstAt.Seconds(), r.Bare.Worst.Round(time.Millisecond), r.Memory/1e6,
+		r.CPU.Seconds())
 	return err
 }
 
-// restart kills an engine, and measures the time from its start until it has caught up. No client writes meanwhile.
-func (c *cluster) restart(ctx context.Context, i int) (err error) {
-	c.engines[i].Kill()
+// restart starts an engine that was killed, and measures the time until it has caught up. No client writes meanwhile.
+func (c *cluster) restart(ctx context.Context, name string, i int) error {
+	before, err := harness.Total(slices.Concat(c.engines[:i], c.engines[i+1:])...)
+	if err != nil {
+		return err
+	}
 	begun := time.Now()
 	started, err := c.launch(i)
 	if err != nil {
@@ -145,11 +159,20 @@ func (c *cluster) restart(ctx context.Context, i int) (err error) {
 	if err != nil {
 		return fmt.Errorf("the restarted engine did not become ready: %w", err)
 	}
-	r := result{Step: "start", Took: time.Since(begun)}
+	r := result{Step: name, Took: time.Since(begun)}
+	if r.CPU, err = c.cpuSince(before); err != nil {
+		return err
+	}
 	if r.Memory, err = peakMemory(started); err != nil {
 		return err
 	}
 	return c.report(r)
+}
+
+// cpuSince returns the CPU time that the engines have used since an earlier total.
+func (c *cluster) cpuSince(before harness.Usage) (time.Duration, error) {
+	now, err := harness.Total(c.engines...)
+	return now.CPU - before.CPU, err
 }
 
 func ready(ctx context.Context, address string) error {
@@ -174,6 +197,10 @@ func (c *cluster) measure(ctx context.Context, name string, do func(context.Cont
 		return err
 	}
 	if err := resetPeakMemory(c.engines...); err != nil {
+		return err
+	}
+	before, err := harness.Total(c.engines...)
+	if err != nil {
 		return err
 	}
 	watching, stop := context.WithCancel(ctx)
@@ -208,6 +235,9 @@ func (c *cluster) measure(ctx context.Context, name string, do func(context.Cont
 		if op.Latency() == r.Writes.Worst {
 			r.WorstAt = op.Due.Sub(begun)
 		}
+	}
+	if r.CPU, err = c.cpuSince(before); err != nil {
+		return err
 	}
 	if r.Memory, err = peakMemory(c.engines...); err != nil {
 		return err
@@ -262,9 +292,10 @@ func (c *cluster) start(ctx context.Context) error {
 	return nil
 }
 
+func (c *cluster) store(i int) string { return filepath.Join(c.dir, fmt.Sprint("store", i)) }
+
 func (c *cluster) launch(i int) (*harness.Process, error) {
-	store := filepath.Join(c.dir, fmt.Sprint("store", i))
-	argv := harness.Holdfast{c.holdfast}.CockroachStyle("--store=path="+store, "--wal-failover=disabled",
+	argv := harness.Holdfast{c.holdfast}.CockroachStyle("--store=path="+c.store(i), "--wal-failover=disabled",
 		"--listen-addr="+c.join[i], "--http-addr="+c.http[i], "--join="+strings.Join(c.join, ","))
 	return harness.Start(argv, harness.Options{Log: filepath.Join(c.dir, fmt.Sprint("log", i)), Append: true})
 }
