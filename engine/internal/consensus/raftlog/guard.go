@@ -36,6 +36,7 @@ type Guard struct {
 	Running func() bool     // whether raft has started
 	Corrupt func(error)     // receives the error of every read that finds corruption; may be nil
 	Tracker Tracker         // may be nil
+	OnStore func()          // precedes every append, and does not block; may be nil
 	pending pendingReads
 }
 
@@ -58,6 +59,9 @@ func (l *Guard) IsMonotonic() bool {
 func (l *Guard) StoreLogs(entries []*raft.Log) error {
 	if l.Tracker != nil {
 		l.Tracker.Storing(entries)
+	}
+	if l.OnStore != nil {
+		l.OnStore()
 	}
 	err := l.LogStore.StoreLogs(entries)
 	if err != nil && l.Leads() && slices.ContainsFunc(entries, func(e *raft.Log) bool { return e.Type == raft.LogConfiguration }) {

@@ -108,6 +108,7 @@ type Replica struct {
 	troubles   troubles
 
 	transfers   chan *transferRequest // TransferLeader → the watchdog; unbuffered; never closed
+	writing     chan struct{}         // armWatchdog → the watchdog; depth 1; never closed
 	deferWrites atomic.Bool           // a transfer is waiting for its target to catch up or be elected
 
 	// Shutdown signals these in the order of their declaration.
@@ -145,6 +146,7 @@ func New(o Options, snapshots *raftlog.Snapshots) *Replica {
 	r.claims.init(o.Quota.Add(r.machine, r.askPrefixReport))
 	r.fresh.init(r.leaderLossTimeout())
 	r.transfers = make(chan *transferRequest)
+	r.writing = make(chan struct{}, 1)
 	r.confirmer = &confirmer{r: r}
 	r.coalescer = newCoalescer(func(data []byte) raft.ApplyFuture { return r.raft.Apply(data, 0) }, newPacing(&o, r.QuorumRoundTrip), r.stats)
 	r.coalescer.timeOfDay = o.TimeOfDay

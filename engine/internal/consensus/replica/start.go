@@ -106,7 +106,7 @@ func (r *Replica) startRaft(entries raft.LogStore) (_ raft.LogStore, err error) 
 	guard := &raftlog.Guard{
 		LogStore: entries, Snapshots: r.snapshots, Refused: r.failAndBlock, Applied: r.running.Applied, Inspect: r.inspectAtStart,
 		Leads:   func() bool { return r.Running() && r.raft.State() == raft.Leader },
-		Running: r.Running, Corrupt: r.opts.OnCorrupt, Tracker: r.applied,
+		Running: r.Running, Corrupt: r.opts.OnCorrupt, Tracker: r.applied, OnStore: r.armWatchdog,
 	}
 	r.guard.Store(guard)
 	if r.raft, err = newRaft(raftConfig(&r.opts.Timing, r.id, r.log), &fsm{r}, guard, r.votes, r.snapshots, r.trans); err != nil {

@@ -15,6 +15,7 @@ import (
 )
 
 const (
+	// watchdogTick is the interval between inspections while the watchdog is armed.
 	watchdogTick = 20 * time.Millisecond
 	// nextCandidateAfter is when another follower is tried, if the previous one was not elected. The time for its election
 	// is added.
@@ -44,6 +45,27 @@ type watchdog struct {
 	tenure
 }
 
+// A vigilance is how closely the watchdog has to watch.
+type vigilance int
+
+const (
+	// asleep is for a server that does not lead. Every election changes the LeaderInfo, which wakes the watchdog.
+	asleep vigilance = iota
+	// resting is for an idle leader. Its links and disks can fail without a write, so it is inspected whenever watchContact
+	// wakes the process anyway.
+	resting
+	// armed is for a leader with an outstanding write, a trouble or a transfer.
+	armed
+)
+
+// armWatchdog reports that raft is about to write to its log. It does not block.
+func (r *Replica) armWatchdog() {
+	select {
+	case r.writing <- struct{}{}:
+	default:
+	}
+}
+
 // tenure is what the watchdog knows about the term that this server leads.
 type tenure struct {
 	term        uint64
@@ -53,6 +75,7 @@ type tenure struct {
 	triedAt     time.Time // when the last attempt was over, or will be
 	forcedUntil time.Time // until when the target of a forced transfer may still be elected
 	shortSince  time.Time // since when no majority has had space for new data, or zero
+	awaitsDisk  bool      // a call of the log was in progress at the last inspection
 }
 
 func newWatchdog(r *Replica) *watchdog {
@@ -65,22 +88,31 @@ func (w *watchdog) run(stop <-chan struct{}) {
 	w.refuse(contract.ErrStopping)
 }
 
-// poll calls inspect every watchdogTick while it reports that this server leads. Otherwise it sleeps until the LeaderInfo
-// changes, as it does with every election, so that a follower is not woken.
-func (w *watchdog) poll(stop <-chan struct{}, inspect func(now time.Time) (leads bool)) {
+// poll calls inspect after each event, and as often as its result requires.
+func (w *watchdog) poll(stop <-chan struct{}, inspect func(now time.Time) vigilance) {
+	written := false // the inspection may precede the write that was reported
 	for {
 		// Load the LeaderInfo first, so that an election after the inspection is not missed.
 		changed := w.r.leaderInfo.Load().Changed
 		var tick <-chan time.Time
-		if inspect(time.Now()) {
+		var writing <-chan struct{}
+		switch v := inspect(time.Now()); {
+		case v == asleep:
+		case v == armed || written:
 			tick = alignedtick.Next(watchdogTick)
+		default:
+			tick = alignedtick.Next(contactInterval)
+			writing = w.r.writing
 		}
+		written = false
 		var requests <-chan *transferRequest
 		if w.request == nil && w.preempt == nil {
 			requests = w.r.transfers
 		}
 		select {
 		case <-tick:
+		case <-writing:
+			written = true
 		case <-changed:
 		case c := <-w.results:
 			w.checks[c.id] = c
@@ -95,15 +127,15 @@ func (w *watchdog) poll(stop <-chan struct{}, inspect func(now time.Time) (leads
 	}
 }
 
-// inspect acts on the reasons to move leadership, and reports whether this server leads.
-func (w *watchdog) inspect(now time.Time) (leads bool) {
-	leads = w.r.leads() // before trackCommit, so that the last inspection of a term clears commitWait
+// inspect acts on the reasons to move leadership.
+func (w *watchdog) inspect(now time.Time) vigilance {
+	leads := w.r.leads() // before trackCommit, so that the last inspection of a term clears commitWait
 	w.r.trackCommit(now)
 	if !leads {
 		w.r.troubles.staysFull.Store(false)
 		w.r.troubles.majority.Store(nil)
 		w.refuse(w.r.errNotLeading())
-		return false
+		return asleep
 	}
 	if term := w.r.raft.CurrentTerm(); term != w.term {
 		w.tenure = tenure{term: term, spells: map[placement.Trouble]spell{}, checks: map[raft.ServerID]checked{}}
@@ -111,7 +143,18 @@ func (w *watchdog) inspect(now time.Time) (leads bool) {
 	w.judgeSpace(now)
 	w.expireRequest(now)
 	w.seekSuccessor(now)
-	return true
+	if w.idle() {
+		return resting
+	}
+	return armed
+}
+
+// idle reports whether the last inspection has found nothing whose duration matters.
+func (w *watchdog) idle() bool {
+	writes := w.awaitsDisk || w.r.troubles.commitWait.Load() != nil
+	troubled := len(w.spells) > 0 || !w.shortSince.IsZero()
+	transfers := w.request != nil || w.preempt != nil
+	return !writes && !troubled && !transfers
 }
 
 // expireRequest refuses the current request if it can no longer be served.

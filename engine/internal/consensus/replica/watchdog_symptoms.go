@@ -49,6 +49,7 @@ func (w *watchdog) symptoms(now time.Time) (all []placement.Symptom) {
 		all = append(all, s)
 	}
 	facts := r.storeFacts()
+	w.awaitsDisk = facts.Wait > 0 || facts.Call > 0
 	store := health.JudgeStore(facts)
 	if store.Blocked {
 		r.troubles.stalledAt.Store(new(now))
