@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package alignedtick aligns the periodic checks of a process, so that they share their wake-ups. On an idle server, waking up
-// costs far more than the checks do.
+// costs far more than the checks do. A server wakes every 100 ms to watch its leader, so multiples of that are cheapest.
 //
 // Servers whose clocks agree are aligned with each other too, so a check that starts the same work on all of them needs a
 // ticker instead.
@@ -17,5 +17,6 @@ func Until(period time.Duration) time.Duration {
 	return period - now.Sub(now.Truncate(period))
 }
 
-// Next returns a channel that receives the time after Until(period). In a loop it replaces a ticker.
+// Next returns a channel that receives the time after Until(period). In a loop it replaces a ticker, but skips
+// the ticks that pass while the loop works. A loop that must make up for those resets a timer to Until at each tick.
 func Next(period time.Duration) <-chan time.Time { return time.After(Until(period)) }

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
@@ -77,7 +78,7 @@ func New(r *replica.Replica, o Options) *Repairer {
 
 // run returns when ctx is done.
 func (p *Repairer) run(ctx context.Context) {
-	tick := time.NewTicker(checkInterval)
+	tick := time.NewTimer(alignedtick.Until(checkInterval))
 	defer tick.Stop()
 	p.listEvidence() // the start may have added some
 	scrubs := schedule{started: time.Now()}
@@ -87,6 +88,7 @@ func (p *Repairer) run(ctx context.Context) {
 		case <-p.opts.Findings.Added():
 			retry, retryAt = checkInterval, time.Time{}
 		case <-tick.C:
+			tick.Reset(alignedtick.Until(checkInterval))
 		case <-ctx.Done():
 			return
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 )
@@ -60,12 +61,10 @@ func (c *settingsCache) start(level func(store int) uint64) {
 // run returns on close or, if a disk hangs, never.
 func (c *settingsCache) run() {
 	defer close(c.done)
-	tick := time.NewTicker(levelInterval)
-	defer tick.Stop()
 	for {
 		select {
 		case <-c.wake:
-		case <-tick.C:
+		case <-alignedtick.Next(levelInterval):
 			c.recordLevels()
 			continue
 		case <-c.stop:

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
@@ -80,7 +81,7 @@ func (r *Registrar) Read(ctx context.Context, c contract.Consistency) (kv.Catalo
 
 // run reconciles the catalog for one term.
 func (r *Registrar) run(ctx context.Context, l feature.Leader) {
-	tick := time.NewTicker(registrarTick)
+	tick := time.NewTimer(alignedtick.Until(registrarTick))
 	defer tick.Stop()
 	nodes := newReconciler(r.opts.Datacenter)
 	for ticked := true; ; {
@@ -107,6 +108,7 @@ func (r *Registrar) run(ctx context.Context, l feature.Leader) {
 		case <-resume:
 			ticked = false
 		case <-tick.C:
+			tick.Reset(alignedtick.Until(registrarTick))
 			ticked = true
 		case <-ctx.Done():
 			return

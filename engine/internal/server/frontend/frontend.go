@@ -24,6 +24,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/diagnostics"
@@ -209,14 +210,16 @@ func (f *Frontend) listenDNS(cfg dnsserver.Config, addresses []string) {
 }
 
 // Every calls fn immediately and then periodically, in a goroutine that Drain stops. Call it during the start only.
+// Nodes whose clocks agree call fn at the same time, so it must not make all client nodes contact a server.
 func (f *Frontend) Every(interval time.Duration, fn func(now time.Time)) {
 	f.wg.Go(func() {
-		tick := time.NewTicker(interval)
+		tick := time.NewTimer(alignedtick.Until(interval))
 		defer tick.Stop()
 		for {
 			fn(time.Now())
 			select {
 			case <-tick.C:
+				tick.Reset(alignedtick.Until(interval))
 			case <-f.Draining().Done():
 				return
 			}
