@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
@@ -70,11 +71,9 @@ func newHealthTracker(m *Manager) *healthTracker {
 
 // run maintains the state until ctx is done.
 func (r *healthTracker) run(ctx context.Context) {
-	tick := time.NewTicker(healthInterval)
-	defer tick.Stop()
 	for {
 		v := r.m.r.LeaderInfo()
-		next := tick.C
+		next := alignedtick.Next(healthInterval)
 		if v.Ready {
 			r.observe(v, r.m.node, r.self)
 		} else if !v.Self && v.Addr != "" {

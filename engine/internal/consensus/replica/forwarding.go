@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/forward"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
@@ -17,7 +18,7 @@ import (
 // this server's writes works. A follower therefore probes that connection, which also opens it before the first write.
 
 const (
-	// probeInterval is the pause between two probes of the leader.
+	// probeInterval is the time between two probes of the leader.
 	probeInterval = 500 * time.Millisecond
 	// minForwardTimeout is the least time without data from the leader after which a follower is not ready.
 	minForwardTimeout = 3 * time.Second
@@ -97,6 +98,6 @@ func (r *Replica) probeLeader(ctx context.Context, v *LeaderInfo, link *forward.
 		}
 		c.Release()
 		observe()
-		retry.Sleep(ctx, probeInterval)
+		retry.Sleep(ctx, alignedtick.Until(probeInterval))
 	}
 }

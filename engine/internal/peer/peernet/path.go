@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -26,6 +27,8 @@ import (
 const (
 	// pathCheckInterval is the interval between decisions about a path.
 	pathCheckInterval = 250 * time.Millisecond
+	// tickJitter covers how much the times between decisions vary, which must not postpone a verdict to the next one.
+	tickJitter = 20 * time.Millisecond
 	// suspectAfter is the silence after which tunnels are tried. It allows for two retransmissions of a ping.
 	suspectAfter = 1500 * time.Millisecond
 	// largeInterval is how often large packets are tested, and redialInterval how often a new connection is.
@@ -138,7 +141,7 @@ func (p *path) newLink(via Peer) *link {
 
 // watch tests the current link, replaces it if it fails, and returns to the direct one.
 func (p *path) watch() {
-	for retry.Sleep(p.ctx, pathCheckInterval) {
+	for retry.Sleep(p.ctx, alignedtick.Until(pathCheckInterval)) {
 		l, d, silent := p.link.Load(), p.diagnosis.Load(), p.silent()
 		switch since := time.Since(p.checked); {
 		case l.direct() && p.unsupported.Load():
@@ -148,7 +151,7 @@ func (p *path) watch() {
 			if since >= suspectAfter || d.fault == Unreachable && !silent {
 				p.diagnose()
 			}
-		case silent && (since >= suspectAfter || p.checked.Before(p.heard.Add(suspectAfter))), since >= largeInterval && !p.check():
+		case silent && (since >= suspectAfter || p.checked.Before(p.heard.Add(suspectAfter))), due(p.checked, largeInterval, pathCheckInterval) && !p.check():
 			p.diagnose()
 		case !l.direct():
 			p.restore()
@@ -156,12 +159,18 @@ func (p *path) watch() {
 	}
 }
 
+// due reports whether a test is to be repeated now, for a caller that asks once per step. It rounds to the nearest step, because
+// the last test was recorded a little after its own.
+func due(last time.Time, interval, step time.Duration) bool {
+	return time.Since(last).Round(step) >= interval
+}
+
 // silent reports whether no connection has received data for suspectAfter.
 func (p *path) silent() bool {
 	if n := p.reads.Load(); n != p.seen {
 		p.seen, p.heard = n, time.Now()
 	}
-	return time.Since(p.heard) >= suspectAfter
+	return time.Since(p.heard).Round(tickJitter) >= suspectAfter
 }
 
 // check reports whether the current link carries large packets and, if that test is due, accepts a connection.
@@ -169,7 +178,7 @@ func (p *path) check() bool {
 	p.checked = time.Now()
 	l := p.link.Load()
 	err := p.repeatProbe(p.probeTimeout())
-	if !errors.Is(err, errOverdue) && (p.probe == nil || time.Since(p.dialed) >= redialInterval) {
+	if !errors.Is(err, errOverdue) && (p.probe == nil || due(p.dialed, redialInterval, largeInterval)) {
 		open := p.openProbe
 		if err == nil {
 			open = p.dialProbe // large packets have just passed

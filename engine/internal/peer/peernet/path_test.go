@@ -302,3 +302,22 @@ func TestTunnelTargets(t *testing.T) {
 		}
 	})
 }
+
+// The test fails if a test that ends just after its tick is repeated a step late.
+func TestNewConnectionsAreTestedOnTime(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newMesh(t)
+		pair := [2]string{"a", "b"}
+		n.mu.Lock()
+		n.delay = func(int) time.Duration { return time.Millisecond }
+		before := len(n.open[pair])
+		n.mu.Unlock()
+		time.Sleep(10 * redialInterval)
+		n.mu.Lock()
+		defer n.mu.Unlock()
+		n.delay = nil
+		if got := len(n.open[pair]) - before; got != 20 {
+			t.Errorf("%d connections in ten intervals, want ten in each direction", got)
+		}
+	})
+}

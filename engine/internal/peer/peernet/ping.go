@@ -10,6 +10,7 @@ import (
 	"net"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -166,7 +167,7 @@ func (p *path) echo(conn net.Conn) {
 	defer func() { _ = conn.Close() }() // it has failed
 	defer p.pong.Store(nil)
 	request := byte(askClock)
-	for pause := time.Duration(0); retry.Sleep(p.ctx, pause) && conn.SetDeadline(time.Now().Add(pingTimeout)) == nil; pause = pingInterval {
+	for pause := time.Duration(0); retry.Sleep(p.ctx, pause) && conn.SetDeadline(time.Now().Add(pingTimeout)) == nil; pause = alignedtick.Until(pingInterval) {
 		sent := time.Now()
 		b, err := exchange(conn, []byte{request})
 		if err == nil && b == askClock { // an earlier release

@@ -16,6 +16,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement"
@@ -94,8 +95,6 @@ func (p *Placer) run(ctx context.Context) {
 	p.refresh()
 	p.opts.Endpoint.Handle(peernet.KindProbe, p.r.ID(), p.accept)
 	probes := map[peernet.Peer]context.CancelFunc{}
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
 	for {
 		var others []peernet.Peer
 		for _, s := range p.r.Raft().Servers() {
@@ -115,7 +114,7 @@ func (p *Placer) run(ctx context.Context) {
 			}
 		}
 		select {
-		case <-tick.C:
+		case <-alignedtick.Next(interval):
 			p.refresh()
 		case <-ctx.Done():
 			return
@@ -220,8 +219,6 @@ func (p *Placer) lead(ctx context.Context, l feature.Leader) {
 	defer p.setDecision(time.Time{}, "")
 	var planner placement.Planner
 	since := time.Now()
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
 	for {
 		d := planner.Next(time.Now(), p.view(since))
 		p.setDecision(since, d.Why)
@@ -233,7 +230,7 @@ func (p *Placer) lead(ctx context.Context, l feature.Leader) {
 			planner = placement.Planner{}
 		}
 		select {
-		case <-tick.C:
+		case <-alignedtick.Next(interval):
 		case <-ctx.Done():
 			return
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/socket"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -99,7 +100,7 @@ func (p *Placer) probe(ctx context.Context, to peernet.Peer, checks <-chan *chec
 		return err
 	}
 	defer closeWith(ctx, conn)()
-	tick := time.NewTicker(interval)
+	tick := time.NewTimer(alignedtick.Until(interval))
 	defer tick.Stop()
 	for repeats := 0; ; {
 		logged := p.r.LogBytes()
@@ -117,6 +118,7 @@ func (p *Placer) probe(ctx context.Context, to peernet.Peer, checks <-chan *chec
 		}
 		select {
 		case <-tick.C:
+			tick.Reset(alignedtick.Until(interval))
 		case c := <-checks:
 			got, _, err := exchange(conn, request{TestDisk: true, IfFit: c.ifFit})
 			if c.finish(&got, err); err != nil {
