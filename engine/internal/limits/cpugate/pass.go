@@ -10,6 +10,27 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 )
 
+// maxHold is when the turn of Hold expires, in case its holder blocks.
+const maxHold = 100 * slice
+
+// Hold waits for a turn for one step that cannot be interrupted and does not wait for the network. Unlike the turn of a Pass, it
+// outlasts a slice, so a starved process does not start steps faster than it completes them. Any goroutine may call end, also
+// repeatedly. Hold fails only if ctx is done.
+func (g *Gate) Hold(ctx context.Context, kind Kind, client budget.Client) (end func(), _ error) {
+	if g == nil {
+		return func() {}, nil
+	}
+	t := newTicket(kind, fresh, client)
+	if err := g.turn(ctx, t); err != nil {
+		return nil, err
+	}
+	expiry := time.AfterFunc(maxHold, func() { g.leave(t) })
+	return func() {
+		expiry.Stop()
+		g.leave(t)
+	}, nil
+}
+
 // A Pass takes turns for short steps that may wait for the network, such as writing a part of a response. Its turn expires
 // after a slice without a call of Step, so a slow peer cannot keep one. It belongs to one goroutine at a time, and its zero
 // value is ready for use.

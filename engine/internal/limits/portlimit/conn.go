@@ -21,6 +21,8 @@ const (
 	silentAfter = 100 * time.Millisecond
 	// slowAfter is for any other connection.
 	slowAfter = 300 * time.Millisecond
+	// queuedAfter is for a handshake that waits for the node's CPU. It has cost nothing yet, so it is evicted before those that have started.
+	queuedAfter = 500 * time.Millisecond
 	// busyAfter replaces slowAfter while handshakes complete, so that a burst of real callers queues.
 	busyAfter = time.Second
 	// recheck is how often a waiting connection looks for one to evict.
@@ -94,18 +96,19 @@ type Conn struct {
 // Evict implements budget.Conn.
 func (c *Conn) Evict() { _ = c.Conn.Close() } // its user sees the error
 
-// Standing implements budget.Conn. A connection is stalled while it waits for its client's first message.
+// Standing implements budget.Conn. A connection is stalled while it waits for its client's first message, or for its turn.
 func (c *Conn) Standing(now time.Time) (budget.Standing, time.Time) {
 	queue, _ := c.Conn.(interface{ Queued() bool }) // a handshake that waits for the node's CPU is not its client's fault
 	queued := queue != nil && queue.Queued()
 	patience := slowAfter
-	if queued || now.Sub(time.Unix(0, c.pool.detached.Load())) < silentAfter {
+	if now.Sub(time.Unix(0, c.pool.detached.Load())) < silentAfter {
 		patience = busyAfter
 	}
 	switch age := now.Sub(c.arrived); {
 	case age < silentAfter:
 		return budget.Busy, c.arrived.Add(silentAfter)
-	case c.reading.Load() && !c.responded.Load() && !queued:
+	case queued && age < queuedAfter:
+	case queued, c.reading.Load() && !c.responded.Load():
 		return budget.Stalled, c.arrived
 	case age >= patience:
 		return budget.Idle, c.arrived

@@ -172,8 +172,25 @@ func TestQueuedHandshakeIsNotSilent(t *testing.T) {
 		queued, _ := p.Admit(queuedConn{near}, heavy)
 		go func() { _, _ = queued.Read(make([]byte, 1)) }() // until it is evicted
 		call(t, p, light)
-		if n := p.opts.Ledger.Usage(0).Evictions; time.Since(start) != busyAfter || n != 1 {
+		if n := p.opts.Ledger.Usage(0).Evictions; time.Since(start) != queuedAfter || n != 1 {
 			t.Errorf("%d evictions were recorded after %v", n, time.Since(start))
+		}
+	})
+}
+
+// The test fails if the oldest handshake is evicted, which is the one that has just had its turn.
+func TestQueuedHandshakeIsEvictedBeforeStartedOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := New(Options{Max: 2})
+		first, _ := net.Pipe()
+		started, _ := p.Admit(first, heavy)
+		time.Sleep(time.Millisecond)
+		second, _ := net.Pipe()
+		queued, _ := p.Admit(queuedConn{second}, heavy)
+		time.Sleep(busyAfter)
+		call(t, p, light)
+		if started.slot.Err() != nil || queued.slot.Err() == nil {
+			t.Errorf("the started handshake: %v; the queued one: %v", started.slot.Err(), queued.slot.Err())
 		}
 	})
 }

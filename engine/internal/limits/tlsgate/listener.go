@@ -3,7 +3,8 @@
 
 // Package tlsgate makes the TLS handshakes of a listener take turns at the node's gate, by remote address.
 //
-// A turn covers the expensive part, from the arrival of the client's first message to the server's response.
+// A turn covers the expensive part, from the arrival of the client's first message to the server's response. A handshake
+// is refused only before that, when it has cost almost nothing. Afterwards it does not wait again, and has its full time.
 package tlsgate
 
 import (
@@ -17,12 +18,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
+// PromptWait is how long a handshake waits in the name of its own address. It leaves a caller that allows 2 seconds the time to finish.
+const PromptWait = 1500 * time.Millisecond
+
+// latecomers is the one client as which all handshakes wait after PromptWait, so that newer ones overtake them. In the order of
+// arrival, an overloaded node would start each handshake just as its caller gives up, and complete none.
+var latecomers = budget.Client{}
+
 // Options configure a listener.
 type Options struct {
 	Gate *cpugate.Gate // may be nil
 	// Ledger records the handshakes that time out. It may be nil.
 	Ledger *budget.Ledger
-	// Timeout limits each wait, because a connection's deadline does not.
+	// Timeout limits a handshake's wait, because a connection's deadline does not.
 	Timeout time.Duration
 	// Exempt, unless it is nil, selects the clients that do not wait.
 	Exempt func(budget.Client) bool
@@ -47,7 +55,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	return c, nil
 }
 
-// A Conn returns from a read only with a turn, until the server has responded.
+// A Conn returns its client's first message only with a turn, which lasts until the server responds or reads again.
 type Conn struct {
 	net.Conn
 	listener  *listener
@@ -55,17 +63,22 @@ type Conn struct {
 	cancel    context.CancelFunc
 	responded atomic.Bool
 	queued    atomic.Bool
-	pass      cpugate.Pass // of the goroutine that performs the handshake
+	turn      atomic.Pointer[func()]    // ends the turn; nil without one
+	deadline  atomic.Pointer[time.Time] // of the handshake; may be nil
+
+	// These belong to the goroutine that performs the handshake.
+	hello  firstRecord
+	waited time.Duration // for turns
 }
 
 // Read implements net.Conn.
 func (c *Conn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
 	if c.responded.Load() {
-		return n, err
+		return c.Conn.Read(b)
 	}
-	if err != nil {
-		c.pass.End()
+	c.endTurn()
+	n, err := c.Conn.Read(b)
+	if err != nil || c.hello.incomplete(b[:n]) {
 		return n, err
 	}
 	if !c.awaitTurn() {
@@ -77,25 +90,53 @@ func (c *Conn) Read(b []byte) (int, error) {
 
 // awaitTurn reports whether the handshake may continue.
 func (c *Conn) awaitTurn() bool {
+	l := c.listener
 	client := budget.Remote(c.RemoteAddr().String())
-	if exempt := c.listener.Exempt; exempt != nil && exempt(client) {
+	if l.Exempt != nil && l.Exempt(client) {
 		return true
 	}
 	c.queued.Store(true)
 	defer c.queued.Store(false)
-	ctx, cancel := context.WithTimeout(c.open, c.listener.Timeout)
-	defer cancel()
-	if c.pass.Step(ctx, c.listener.Gate, cpugate.Handshake, client) != nil {
+	start := time.Now()
+	left := l.Timeout - c.waited
+	granted := c.takeTurn(client, min(left, PromptWait)) || c.takeTurn(latecomers, left-PromptWait)
+	if !granted {
 		if c.open.Err() == nil {
-			_ = c.listener.Ledger.Record(client, cpugate.Overdue("a TLS handshake", c.listener.Timeout, "Reuse connections")) // the client cannot be told
+			_ = l.Ledger.Record(client, cpugate.Overdue("a TLS handshake", l.Timeout, "Reuse connections")) // the client cannot be told
 		}
 		return false
 	}
-	if socket.PeerClosed(c.Conn) { // the caller has timed out meanwhile
-		c.pass.End()
+	c.waited += time.Since(start)
+	if deadline := c.deadline.Load(); deadline != nil && !deadline.IsZero() {
+		_ = c.Conn.SetDeadline(deadline.Add(c.waited)) // the next call reports a broken connection
+	}
+	return !socket.PeerClosed(c.Conn) // the caller may have timed out meanwhile
+}
+
+// takeTurn reports whether a turn was granted within timeout.
+func (c *Conn) takeTurn(client budget.Client, timeout time.Duration) bool {
+	ctx, cancel := context.WithTimeout(c.open, timeout)
+	defer cancel()
+	end, err := c.listener.Gate.Hold(ctx, cpugate.Handshake, client)
+	if err != nil {
 		return false
 	}
+	c.turn.Store(&end)
 	return true
+}
+
+func (c *Conn) endTurn() {
+	if end := c.turn.Swap(nil); end != nil {
+		(*end)()
+	}
+}
+
+// SetDeadline implements net.Conn. The wait for a turn postpones the deadline.
+func (c *Conn) SetDeadline(t time.Time) error {
+	if !c.responded.Load() {
+		c.deadline.Store(new(t))
+	}
+	return c.Conn.SetDeadline(t)
 }
 
 // Queued reports whether the handshake is waiting for its turn. Any goroutine may call it.
@@ -104,7 +145,7 @@ func (c *Conn) Queued() bool { return c.queued.Load() }
 // Write implements net.Conn.
 func (c *Conn) Write(b []byte) (int, error) {
 	if !c.responded.Load() && !c.responded.Swap(true) {
-		c.pass.End()
+		c.endTurn()
 	}
 	return c.Conn.Write(b)
 }
@@ -112,6 +153,7 @@ func (c *Conn) Write(b []byte) (int, error) {
 // Close implements net.Conn.
 func (c *Conn) Close() error {
 	c.cancel()
+	c.endTurn()
 	return c.Conn.Close()
 }
 

@@ -28,8 +28,8 @@ import (
 // UnixScheme is the prefix of an address that is the path of a Unix socket.
 const UnixScheme = "unix://"
 
-// handshakeWait is as long as the HTTP API gives a client for its TLS handshake.
-const handshakeWait = 10 * time.Second
+// handshakeWait is how long a TLS handshake may wait for CPU time. With half a CPU, a burst of 3,000 takes more than 10 seconds.
+const handshakeWait = 30 * time.Second
 
 // Listeners add listeners to a node's first one of each protocol, or disable those.
 type Listeners struct {
