@@ -120,7 +120,7 @@ func (l *link) run(ctx context.Context) (err error) {
 // rejects those that a recovery has abandoned. Such a server can still confirm barriers.
 func (l *link) watch(ctx context.Context) error {
 	s, unchosen := l.store, 0
-	for retry.Sleep(ctx, tick) {
+	for retry.Sleep(ctx, s.untilTick()) {
 		if time.Since(s.epoch)-time.Duration(l.received.Load()) >= linkTimeout {
 			return errSilent
 		}
@@ -136,7 +136,7 @@ func (l *link) watch(ctx context.Context) error {
 
 func (l *link) sendRequests(ctx context.Context) error {
 	s, to := l.store, bufio.NewWriterSize(l.conn, 2<<10)
-	ticker := time.NewTicker(tick)
+	ticker := time.NewTimer(s.untilTick())
 	defer ticker.Stop()
 	for lastBarrier := uint64(0); ; {
 		periodic := false
@@ -144,6 +144,7 @@ func (l *link) sendRequests(ctx context.Context) error {
 		case <-s.send:
 		case <-ticker.C:
 			periodic = true
+			ticker.Reset(s.untilTick())
 		case <-ctx.Done():
 			return ctx.Err()
 		}

@@ -180,7 +180,7 @@ func (s *Store) Run(ctx context.Context) {
 		active, stop := context.WithCancel(ctx)
 		var wg sync.WaitGroup
 		wg.Go(func() { c.run(active) })
-		for retry.Sleep(ctx, tick) {
+		for retry.Sleep(ctx, s.untilTick()) {
 			if !s.sweep() {
 				break
 			}
@@ -189,6 +189,9 @@ func (s *Store) Run(ctx context.Context) {
 		wg.Wait()
 	}
 }
+
+// untilTick returns the time until the next tick. All loops share it, so that the node wakes once. Other nodes tick at other times.
+func (s *Store) untilTick() time.Duration { return tick - time.Since(s.epoch)%tick }
 
 // Status returns nil if the node holds no view.
 func (s *Store) Status() *api.Views {
