@@ -34,6 +34,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/clientnode"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/links"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/publisher"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -222,6 +223,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline, listening bool
 	}); err != nil {
 		return err
 	}
+	handlers.Wrap = links.Config{Server: n, Views: n.views, Draining: n.front.Draining()}.Wrap
 	n.front.ServeRelayed(handlers, n.views, first.members.Lineage, n.access.Enforcement)
 	n.front.Mux().Serve()
 	n.front.StartDNS(n.front.LocalNames(first, n.closed, n.access, handlers.Datacenters))

@@ -174,7 +174,7 @@ func TestWatchesShareAConnection(t *testing.T) {
 				client := c.clientOn(network, "web", "a")
 				c.awaitResponse(client, "/v1/health/state/passing", `"web"`)
 				results := c.watchKey(client, watches)
-				time.Sleep(4 * time.Second)
+				time.Sleep(10 * time.Second) // the connection to the seed closes
 				conns := network.open()
 				if len(conns) != 1 {
 					t.Fatalf("%d connections are open", len(conns))
@@ -182,8 +182,8 @@ func TestWatchesShareAConnection(t *testing.T) {
 				c.awaitView(client, "/v1/health/service/consul?cached", "")
 				network.dialed.Store(0)
 				fault(c, conns[0])
-				time.Sleep(15 * time.Second)
-				if open, dialed := len(network.open()), network.dialed.Load(); open != 2 || dialed > 6 {
+				time.Sleep(20 * time.Second)
+				if open, dialed := len(network.open()), network.dialed.Load(); open != 1 || dialed > 2 {
 					t.Errorf("with a view, %d connections are open, and %d were dialed", open, dialed)
 				}
 				c.changeKey(client, results, watches)
@@ -192,7 +192,7 @@ func TestWatchesShareAConnection(t *testing.T) {
 	}
 }
 
-// With one server, only Transport.Retire replaces a silent connection within the time that a request waits.
+// With one server, only the dialer replaces a silent connection within the time that a request waits.
 func TestSilentRelayConnection(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

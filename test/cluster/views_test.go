@@ -235,7 +235,7 @@ type viewlessConn struct {
 // Write implements net.Conn.
 func (c viewlessConn) Write(b []byte) (int, error) {
 	if c.old.Load() {
-		b = bytes.Replace(b, []byte("GET /_views "), []byte("GET /_other "), 1)
+		b = bytes.Replace(withoutStreams(b), []byte("GET /_views "), []byte("GET /_other "), 1)
 	}
 	return c.Conn.Write(b)
 }

@@ -228,6 +228,7 @@ var unserved = []struct {
 	{"/v1/agent/monitor", routeattr.Numbered | routeattr.Local | routeattr.Stream},
 	{"/v1/agent/", routeattr.Numbered | routeattr.Local},
 	{"/debug/", routeattr.Numbered | routeattr.Local},
+	{"/_link/", routeattr.Local | routeattr.Stream | routeattr.ReportsHealth}, // package links serves these to client nodes
 	{"/v1/event/", eventData},
 	{"/v1/session/", clusterData | routeattr.Session},
 	{"/v1/txn", clusterData | routeattr.Txn},

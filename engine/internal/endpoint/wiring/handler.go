@@ -71,6 +71,9 @@ type Config struct {
 	Cache               *memo.Cache
 	Usage               *usage.Meter
 	Explainer           explainhttp.Explainer
+
+	// Wrap, if set, puts a handler in front of admission and the routes. It receives this configuration.
+	Wrap func(*Config, http.Handler) http.Handler
 }
 
 // Connection limits.
@@ -147,6 +150,9 @@ func NewHandler(cfg Config) http.Handler {
 	handler := guard.Limited(router, routes.Traits)
 	if !node.Relays { // the servers count the requests for keys
 		handler = node.Usage.Prefixes().Handler("/v1/kv/", handler)
+	}
+	if cfg.Wrap != nil {
+		handler = cfg.Wrap(&cfg, handler)
 	}
 	return withHeaders(handler, cfg.Restrictions.ResponseHeaders)
 }

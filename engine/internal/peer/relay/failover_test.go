@@ -276,7 +276,7 @@ func TestWatchesStayOnAnOverloadedServer(t *testing.T) {
 	}
 }
 
-// The test fails if downTTL equals probeTTL.
+// The test fails if a failure is forgotten when its link closes.
 func TestDeadMachineDoesNotStallStaleReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		r, _ := newRelay(t, hangs, server(503, "", responds(200, "b")))
@@ -285,7 +285,7 @@ func TestDeadMachineDoesNotStallStaleReads(t *testing.T) {
 			if server, _ := r.Current(t.Context()); server != "b" || i > 0 && time.Since(start) > 0 {
 				t.Errorf("choosing the server %q took %v", server, time.Since(start))
 			}
-			time.Sleep(probeTimeout + probeTTL)
+			time.Sleep(probeTimeout + unusedAfter)
 		}
 	})
 }

@@ -6,18 +6,23 @@ package relay
 import (
 	"context"
 	"errors"
+	"fmt"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	finding "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 const (
-	membersTick = time.Second
-	// membersInterval is how often the raft configuration is read, and the longest pause between two searches for servers.
-	membersInterval = 5 * time.Second
+	// searchInterval is the longest pause between two searches for servers.
+	searchInterval = 5 * time.Second
+	// namesInterval is the longest pause between two attempts to find the names of the members in gossip.
+	namesInterval = time.Minute
 )
 
 // Members tracks the raft configuration for a client node. Any node can claim to be a server in gossip, so the list comes from a
@@ -35,6 +40,8 @@ type Members struct {
 	ready   atomic.Bool
 	reached atomic.Bool       // some member responded at the last check
 	names   map[string]string // of the members, by address; used by Run only
+	trusted map[string]bool   // by address that search has found; likewise
+	changed time.Time         // when the list last changed; likewise
 }
 
 // List returns the members' addresses, in this node's order of preference.
@@ -53,82 +60,123 @@ func (m *Members) Run(ctx context.Context) {
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	wg.Go(func() { m.Relay.rebalance(ctx) })
-	var read, searched time.Time
-	for backoff := pause; ctx.Err() == nil; {
-		m.learnNames()
-		server, h := m.Relay.choose(ctx, nil)
+	r := m.Relay
+	r.mu.Lock()
+	r.mu.permanent = true
+	r.mu.Unlock()
+	searches := retry.Backoff{Min: pause, Max: searchInterval}
+	var nextSearch time.Time
+	for ctx := InBackground(ctx); ctx.Err() == nil; {
+		changed := r.Changed()
+		server, h := r.choose(ctx, nil)
 		m.ready.Store(h == ready)
 		m.reached.Store(h != down)
+		var due <-chan time.Time
 		if h == ready {
-			if time.Since(read) >= membersInterval {
-				if peers := m.peers(ctx, server); len(peers) > 0 {
-					m.list.Store(&peers)
-				}
-				read = time.Now()
+			searches.Reset()
+			m.trusted = nil
+			m.setList(ctx, r.verdictOf(server).peers)
+		} else {
+			if !time.Now().Before(nextSearch) {
+				m.search(ctx)
+				nextSearch = time.Now().Add(searches.Next())
 			}
-			backoff = pause
-			retry.Sleep(ctx, membersTick)
-			continue
+			m.setList(ctx, m.bestList())
+			due = time.After(time.Until(nextSearch))
 		}
-		if time.Since(searched) >= backoff {
-			m.search(ctx)
-			searched, backoff = time.Now(), min(backoff*3/2, membersInterval)
+		m.offerCandidates()
+		if !m.learnNames() && due == nil {
+			due = time.After(min(time.Second+time.Since(m.changed)/4, namesInterval))
 		}
-		retry.Sleep(ctx, min(backoff, membersTick))
+		select {
+		case <-changed:
+		case <-due:
+		case <-ctx.Done():
+		}
 	}
 }
 
-func (m *Members) learnNames() {
-	gossiped, names := m.Gossiped(), map[string]string{}
+// setList replaces the list, unless peers is empty.
+func (m *Members) setList(ctx context.Context, peers []string) {
+	list := ranked(m.Node, peers)
+	if len(list) == 0 || slices.Equal(list, m.List()) {
+		return
+	}
+	retry.Sleep(ctx, pause-time.Since(m.changed)) // two servers may each name only the other
+	m.changed = time.Now()
+	m.list.Store(&list)
+	m.Relay.announce()
+}
+
+// learnNames reports whether the names of all members are known.
+func (m *Members) learnNames() bool {
+	gossiped := sync.OnceValue(m.Gossiped) // it visits every node of the cluster
+	names := map[string]string{}
 	for _, address := range m.List() {
 		if name, ok := m.names[address]; ok {
 			names[address] = name
-		} else if name, ok := gossiped[address]; ok {
+		} else if name, ok := gossiped()[address]; ok {
 			names[address] = name
 		}
 	}
 	m.names = names
+	return len(names) == len(m.List())
 }
 
-// search looks for a newer list while no member is ready: servers may have been replaced, or have moved to other addresses.
+// search looks for addresses while no member is ready: servers may have been replaced, or have moved.
 func (m *Members) search(ctx context.Context) {
-	known := m.List()
-	trusted := map[string]bool{} // by candidate
+	m.trusted = map[string]bool{}
 	for address, name := range m.Gossiped() {
-		trusted[address] = slices.ContainsFunc(known, func(member string) bool { return m.names[member] == name })
+		m.trusted[address] = slices.ContainsFunc(m.List(), func(member string) bool { return m.names[member] == name })
 	}
-	lookup, cancel := context.WithTimeout(ctx, 2*membersInterval)
+	lookup, cancel := context.WithTimeout(ctx, 2*searchInterval)
 	defer cancel()
 	for _, address := range m.Seeds(lookup) {
-		trusted[address] = true
+		m.trusted[address] = true
 	}
-	var wg sync.WaitGroup
-	for address, trust := range trusted {
-		wg.Go(func() {
-			h, _ := m.Relay.check(ctx, address)
-			if h == down || h == leaderless && known != nil {
-				return
-			}
-			peers := m.peers(ctx, address)
-			switch {
-			case len(peers) == 0: // it was never added to the cluster
-			case !trust && !slices.ContainsFunc(peers, func(p string) bool { return slices.Contains(known, p) }):
-			case h == leaderless: // possibly outdated, but stale reads need some list
-				m.list.CompareAndSwap(nil, &peers)
-			default:
-				m.list.Store(&peers)
-			}
-		})
-	}
-	wg.Wait()
 }
 
-func (m *Members) peers(ctx context.Context, server string) (peers []string) {
-	if err := m.Relay.get(ctx, server, "/v1/status/peers", &peers); err != nil {
-		m.Relay.Logger.Debug("cannot read the raft configuration", "server", server, "error", err)
-		return nil
+// offerCandidates gives the dialer the addresses from search that are not on the list. A node without a list tries each of them
+// without a pause, beginning with one that it is already connected to.
+func (m *Members) offerCandidates() {
+	r, known := m.Relay, m.List()
+	var candidates []string
+	for _, address := range ranked(m.Node, slices.Collect(maps.Keys(m.trusted))) {
+		switch {
+		case slices.Contains(known, address):
+		case r.Conns != nil && r.Conns.current(address) != nil:
+			candidates = slices.Insert(candidates, 0, address)
+		default:
+			candidates = append(candidates, address)
+		}
 	}
-	return ranked(m.Node, peers)
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if !slices.Equal(candidates, r.mu.candidates) {
+		r.mu.candidates = candidates
+		r.announceLocked()
+	}
+	for _, address := range candidates {
+		if known != nil || r.exploreLocked(r.linkLocked(address)) {
+			return
+		}
+	}
+}
+
+// bestList returns the raft configuration of the healthiest credible server from search, or nil.
+func (m *Members) bestList() []string {
+	known := m.List()
+	var best verdict
+	for _, address := range slices.Sorted(maps.Keys(m.trusted)) {
+		switch v := m.Relay.verdictOf(address); {
+		case v.health <= best.health:
+		case len(v.peers) == 0: // it was never added to the cluster
+		case v.health == leaderless && known != nil: // possibly outdated, but stale reads need some list
+		case m.trusted[address], slices.ContainsFunc(v.peers, func(p string) bool { return slices.Contains(known, p) }):
+			best = v
+		}
+	}
+	return best.peers
 }
 
 // Leader returns the address of a server that has applied every write acknowledged before the call. It retries until ctx is canceled.
@@ -148,4 +196,25 @@ func (r *Relay) Leader(ctx context.Context) (string, error) {
 		}
 	}
 	return "", errors.New("the leader is not reachable")
+}
+
+// Problems reports the failing links from a client node to its servers.
+func (m *Members) Problems() (found []api.Problem) {
+	const next = "Check the routes, MTU, firewall rules and certificates between them"
+	m.Relay.mu.Lock()
+	defer m.Relay.mu.Unlock()
+	for _, server := range slices.Sorted(maps.Keys(m.Relay.mu.links)) {
+		if l := m.Relay.mu.links[server]; l.pathErr != nil && m.Relay.neededLocked(l) {
+			found = append(found, api.Problem{
+				What: fmt.Sprintf("the link from node %s to the server at %s fails", m.Node, server), Why: l.pathErr.Error(), Next: next, Failing: !m.Ready(),
+			})
+		}
+	}
+	if !m.reached.Load() {
+		found = append(found, api.Problem{What: fmt.Sprintf("the links from node %s to all servers fail", m.Node), Why: "no server responds", Next: next, Failing: true})
+	}
+	for i := range found {
+		found[i].Kind = string(finding.LinkFailed)
+	}
+	return found
 }

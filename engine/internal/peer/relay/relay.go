@@ -3,10 +3,11 @@
 
 // Package relay forwards HTTP API requests: from a client node to the servers of its cluster, and from a server to another datacenter.
 //
-// The relay probes the server that it uses (health.go), and moves requests to another one when that server becomes unresponsive, loses
-// its leader or is no longer ready (send.go). A write is sent again only if it has a number, by which the cluster applies it once.
+// The relay has one verdict on each server (link.go). A server pushes its status (status.go), or else is polled (poll.go). Requests
+// move to another server when theirs becomes unresponsive, loses its leader or is no longer ready (choose.go, send.go), and one
+// dialer paces the attempts to connect (dialer.go). A write is sent again only if it has a number, by which the cluster applies it once.
 // Each client node prefers the servers in its own order, and returns to a preferred one that has recovered (spread.go).
-// A client node's requests and probes share one connection, with flow control for each (transport.go, upgrade.go).
+// A client node's requests, views and statuses share one connection, with flow control for each (transport.go, upgrade.go).
 // Snapshots, and all requests to a server of an earlier release, use HTTP/1.1 (plain.go).
 //
 // A write has one of three outcomes: its result, an error that means nothing was written, or "the outcome of the write is unknown".
@@ -38,7 +39,7 @@ const pieceBytes = 32 << 10
 
 // Relay is an http.Handler and an http.RoundTripper. Set all fields before its first use.
 //
-// Goroutines: at most one probe and one monitor per server, and one watchdog per slow request. All exit when Context is canceled.
+// Goroutines: the watchers of the servers in use, and one watchdog per slow request. All exit when Context is canceled.
 type Relay struct {
 	// Context is canceled when the node stops.
 	Context context.Context
@@ -47,8 +48,8 @@ type Relay struct {
 	// Transport connects to the servers. Scheme is their URL scheme, http by default.
 	Transport http.RoundTripper
 	Scheme    string
-	// Retire, if set, is Transport.Retire. The path to each server is then tested with large packets too (path.go).
-	Retire func(server string, failed time.Time)
+	// Conns, if set, is the Transport of a client node, which the field above may wrap. Without it, servers are always polled.
+	Conns *Transport
 	// Window is how long a request waits for a server that can serve it.
 	Window time.Duration
 	// Traits reports which writes may be retried, and which requests have no time limit. If it is nil, no request has
@@ -63,9 +64,13 @@ type Relay struct {
 
 	mu struct {
 		sync.Mutex
-		current  string // the server that was chosen last
-		probes   map[string]*probe
-		monitors map[string]*monitor
+		current string // the server that was chosen last
+		links   map[string]*link
+		dialer  dialer
+		changed chan struct{} // see Changed; nil without a receiver
+		// Members sets these.
+		permanent  bool     // a link stays open without requests
+		candidates []string // other addresses to try while no server is ready
 	}
 }
 

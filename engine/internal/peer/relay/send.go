@@ -23,8 +23,8 @@ import (
 const (
 	// pause separates two rounds in which no server served a request.
 	pause = 100 * time.Millisecond
-	// watchInterval is how often the health of a server with requests in flight is checked.
-	watchInterval = 500 * time.Millisecond
+	// watchAfter is how long a request is in flight before it follows the verdict on its server.
+	watchAfter = 500 * time.Millisecond
 )
 
 var (
@@ -57,30 +57,38 @@ func (r *Relay) send(ctx context.Context, req *request) (*http.Response, error) 
 		last      = errNoServer
 	)
 	for ctx.Err() == nil && r.Context.Err() == nil {
+		changed := r.Changed()
 		server, h := r.choose(ctx, tried)
-		expired := time.Since(req.started) >= r.Window
+		if h == leaderless && !req.stale && !isUrgent(ctx) {
+			h = down
+		}
+		left := r.Window - time.Since(req.started)
 		if req.blocking {
-			expired = req.unserved() >= r.Window
+			left = r.Window - req.unserved()
 		}
 		// If the first attempt used up the whole window, one more attempt is still made at a ready server.
-		if expired && (h == down || len(tried) > 1 || len(tried) == 1 && h != ready) {
+		if left <= 0 && (h == down || len(tried) > 1 || len(tried) == 1 && h != ready) {
 			break
 		}
 		if noLeader && (h != ready || len(declined) > 1) {
 			break
+		}
+		if h == down && len(tried) == 0 {
+			retry.SleepOrWake(ctx, left, changed)
+			continue
 		}
 		if h == down {
 			tried = nil
 			retry.Sleep(ctx, pause)
 			continue
 		}
-		a := &attempt{relay: r, req: req, server: server, declined: declined}
+		a := &attempt{relay: r, req: req, server: server, declined: declined, sent: time.Now()}
 		resp, body, err := a.run(ctx)
 		received := a.connected.Load()
 		noLeader = string(body) == textNoLeader
 		if err == nil {
 			if !req.repeatable || !unavailable(resp.StatusCode, body) || r.closed(ctx, resp) {
-				r.markResponded(server)
+				r.markResponded(server, a.sent)
 				if !uncertain || req.final(resp, body) {
 					return resp, nil
 				}
@@ -134,20 +142,21 @@ type attempt struct {
 	req      *request
 	server   string
 	declined []string
+	sent     time.Time
 
-	connected atomic.Bool             // the server may have received the request
-	streaming atomic.Bool             // the caller has the response, so the request can no longer move
-	monitor   atomic.Pointer[monitor] // the last one on which it waited, or nil
+	connected atomic.Bool // the server may have received the request
+	streaming atomic.Bool // the caller has the response, so the request can no longer move
+	served    atomic.Bool // the server was working on it at the last verdict
 }
 
 // run returns the response and, unless that is a stream, a copy of its body.
 func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 	ctx, abandon := context.WithCancelCause(ctx)
 	unlink := context.AfterFunc(a.relay.Context, func() { abandon(nil) })
-	watchdog := time.AfterFunc(watchInterval, func() { abandon(a.watch(ctx)) })
+	watchdog := time.AfterFunc(watchAfter, func() { abandon(a.watch(ctx)) })
 	finish := func() {
 		watchdog.Stop()
-		a.markMonitored() // the watchdog would do this too late, after send has decided whether to retry
+		a.markServed() // the watchdog would do this too late, after send has decided whether to retry
 		unlink()
 		abandon(nil)
 	}
@@ -181,67 +190,63 @@ func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 	return resp, body, nil
 }
 
-// watch returns why the attempt is to be abandoned, or nil when it is complete.
+// watch returns why the attempt is to be abandoned, or nil when it is complete. It wakes only for a change or a deadline.
 func (a *attempt) watch(ctx context.Context) error {
-	r, req, sent := a.relay, a.req, time.Now()
-	for ctx.Err() == nil && r.Context.Err() == nil {
-		h := r.probed(ctx, a.server).health
-		waiting := !a.streaming.Load()
-		// Without a leader, a server rejects other requests in time, but older versions never end a blocking query.
-		serving := h > leaderless || h == leaderless && (!req.blocking || req.stale || !waiting)
-		// A server that looks healthy but declines again and again must not keep the window open.
-		served := serving && (!slices.Contains(a.declined, a.server) || time.Since(sent) > 2*r.Window)
-		var deadline time.Time
-		if waiting && !req.traits.Has(routeattr.Archive) {
-			deadline = sent.Add(req.timeout(r.Window))
+	defer a.relay.keep(a.server)()
+	for ctx.Err() == nil {
+		changed := a.relay.Changed()
+		wait, err := a.judge(isUrgent(ctx))
+		if err != nil {
+			return err
 		}
-		switch {
-		case ctx.Err() != nil:
-			return nil //nolint:nilerr // the attempt is complete
-		case !serving && req.unserved() >= r.Window:
-			return fmt.Errorf("it is %v", h)
-		case !deadline.IsZero() && !time.Now().Before(deadline):
-			return errors.New("it did not respond in time")
-		case served:
-			req.markServed(time.Now())
-		}
-		if h != ready && waiting && req.repeatable {
-			_, other := r.choose(ctx, append([]string{a.server}, a.declined...))
-			if (other == ready || h == down && other != down) && !a.streaming.Load() {
-				return fmt.Errorf("it is %v", h)
-			}
-		}
-		if h == ready && served {
-			a.waitWhileReady(ctx, deadline)
-		} else {
-			retry.Sleep(ctx, watchInterval)
-		}
+		retry.SleepOrWake(ctx, wait, changed)
 	}
 	return nil
 }
 
-// waitWhileReady returns when the server is no longer ready, when ctx is canceled, or at the deadline unless that is zero.
-func (a *attempt) waitWhileReady(ctx context.Context, deadline time.Time) {
-	m, leave := a.relay.joinMonitor(a.server)
-	defer leave()
-	a.monitor.Store(m)
-	var expired <-chan time.Time
-	if !deadline.IsZero() {
-		expired = time.After(time.Until(deadline))
+// judge returns why the attempt is to be abandoned, or how long that cannot happen without a change of the verdicts.
+func (a *attempt) judge(urgent bool) (wait time.Duration, _ error) {
+	r, req := a.relay, a.req
+	h := r.verdictOf(a.server).health
+	waiting := !a.streaming.Load()
+	// Without a leader, a server rejects other requests in time, but older versions never end a blocking query.
+	serving := h > leaderless || h == leaderless && (!req.blocking || req.stale || !waiting)
+	a.markServed()
+	a.served.Store(serving)
+	wait = assumedWait
+	if !serving {
+		wait = r.Window - req.unserved()
 	}
-	select {
-	case <-m.done:
-	case <-expired:
-	case <-ctx.Done():
+	if wait <= 0 {
+		return 0, fmt.Errorf("it is %v", h)
 	}
-	a.markMonitored()
+	if waiting && !req.traits.Has(routeattr.Archive) {
+		wait = min(wait, req.timeout(r.Window)-time.Since(a.sent))
+	}
+	if wait <= 0 {
+		return 0, errors.New("it did not respond in time")
+	}
+	if h == ready {
+		return wait, nil
+	}
+	if !waiting || !req.repeatable { // it cannot move, so only a new verdict on its own server helps
+		r.mu.Lock()
+		defer r.mu.Unlock()
+		r.redialLocked([]string{a.server}, urgent)
+		return wait, nil
+	}
+	// The request's own server is not excluded, because its verdict decides how soon others are tried.
+	server, other, pending := r.pick(a.declined, urgent)
+	if server != a.server && !pending && (other == ready || h == down && other != down) && !a.streaming.Load() {
+		return 0, fmt.Errorf("it is %v", h)
+	}
+	return wait, nil
 }
 
-// markMonitored counts the request as served for as long as the monitor found its server ready.
-func (a *attempt) markMonitored() {
-	if m := a.monitor.Load(); m != nil {
-		if at := m.readyAt.Load(); at != nil {
-			a.req.markServed(*at)
-		}
+// markServed counts the request as served for as long as its server has worked on it.
+func (a *attempt) markServed() {
+	// A server that looks healthy but declines again and again must not keep the window open.
+	if a.served.Load() && (!slices.Contains(a.declined, a.server) || time.Since(a.sent) > 2*a.relay.Window) {
+		a.req.markServed(a.relay.aliveAt(a.server))
 	}
 }

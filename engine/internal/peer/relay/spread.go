@@ -40,12 +40,28 @@ func ranked(node string, servers []string) []string {
 func (r *Relay) rebalance(ctx context.Context) {
 	for retry.Sleep(ctx, minRebalanceInterval+rand.N(maxRebalanceInterval-minRebalanceInterval)) {
 		for _, server := range r.Servers() {
-			if r.probed(ctx, server).preference() == ready {
-				r.mu.Lock()
-				r.mu.current = server
-				r.mu.Unlock()
+			if r.tryToUse(ctx, server) {
 				break
 			}
 		}
 	}
+}
+
+// tryToUse makes a server the current one if it is ready. It leaves one that has just failed to the dialer.
+func (r *Relay) tryToUse(ctx context.Context, server string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	l := r.linkLocked(server)
+	r.exploreLocked(l)
+	for l.dialing != nil && ctx.Err() == nil {
+		changed := r.changedLocked()
+		r.mu.Unlock()
+		retry.SleepOrWake(ctx, connectTimeout, changed)
+		r.mu.Lock()
+	}
+	if l.preference() != ready {
+		return false
+	}
+	r.useLocked(server)
+	return true
 }

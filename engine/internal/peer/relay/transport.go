@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
@@ -18,12 +19,13 @@ import (
 )
 
 const (
-	// unusedAfter closes the connection to a server that the node has stopped using. Probes keep the current one open.
+	// unusedAfter closes a link that no request has needed, and then its connection.
 	unusedAfter = 3 * time.Second
-	// A connection is closed if nothing arrives for pingAfter, and then for pingTimeout. Probes notice that sooner, but
-	// they do not use a retired connection.
-	pingAfter   = 3 * time.Second
-	pingTimeout = 12 * time.Second
+	// pingAfter is the silence after which a keep-alive is sent. Together with probeTimeout, it stays below the 4 seconds within
+	// which requests leave a paused server.
+	pingAfter = 1900 * time.Millisecond
+	// pingTimeout closes a connection. Its server has long counted as down by then, but may only have been slow.
+	pingTimeout = 13 * time.Second
 	// offerInterval is how often a server that has declined streams is offered them again. It may have been upgraded.
 	offerInterval = 10 * time.Second
 	// retryInterval applies instead if that offer has failed, or if a server had no room.
@@ -43,22 +45,49 @@ type Transport struct {
 
 	mu struct {
 		sync.Mutex
-		links map[string]*link // by server
+		offers map[string]*offer // by server
 	}
 }
 
-// A link is one attempt to connect to a server, which all requests share, and then its result.
-type link struct {
+// A connection carries streams, and records when a byte last arrived.
+type connection struct {
+	*http.ClientConn
+	opened time.Time
+	heard  atomic.Int64 // as a duration since opened
+}
+
+type connectionKey struct{}
+
+func (c *connection) silence() time.Duration {
+	return time.Since(c.opened) - time.Duration(c.heard.Load())
+}
+
+type heardConn struct {
+	net.Conn
+	owner *connection
+}
+
+// Read implements net.Conn.
+func (c heardConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if n > 0 {
+		c.owner.heard.Store(int64(time.Since(c.owner.opened)))
+	}
+	return n, err
+}
+
+// An offer is one attempt to connect to a server, which all requests share, and then its result.
+type offer struct {
 	declined bool          // the server declined an earlier attempt, so requests do not depend on this one
 	done     chan struct{} // closed when the remaining fields are set
 	at       time.Time
-	conn     *http.ClientConn // nil if err is set
+	conn     *connection // nil if err is set
 	err      error
 }
 
-func (l *link) isDone() bool {
+func (o *offer) isDone() bool {
 	select {
-	case <-l.done:
+	case <-o.done:
 		return true
 	default:
 		return false
@@ -66,33 +95,38 @@ func (l *link) isDone() bool {
 }
 
 // lacksStreams reports whether the server has declined streams, and not accepted them since. A failure proves neither.
-func (l *link) lacksStreams() bool {
-	if !l.isDone() {
-		return l.declined
+func (o *offer) lacksStreams() bool {
+	if !o.isDone() {
+		return o.declined
 	}
-	return errors.Is(l.err, errDeclined) || (l.declined && l.err != nil)
+	return errors.Is(o.err, errDeclined) || (o.declined && o.err != nil)
 }
 
 // expired reports whether a request needs a new attempt.
-func (l *link) expired() bool {
+func (o *offer) expired() bool {
 	switch {
-	case !l.isDone():
+	case !o.isDone():
 		return false
-	case errors.Is(l.err, errDeclined):
-		return time.Since(l.at) >= offerInterval
-	case l.lacksStreams(), refusalIn(l.err) != nil:
-		return time.Since(l.at) >= retryInterval
+	case errors.Is(o.err, errDeclined):
+		return time.Since(o.at) >= offerInterval
+	case o.lacksStreams(), refusalIn(o.err) != nil:
+		return time.Since(o.at) >= retryInterval
 	}
-	return l.err != nil || l.conn.Err() != nil
+	return o.err != nil || o.conn.Err() != nil
 }
 
 // NewTransport returns a transport that works until ctx is canceled. dial opens an authenticated connection to a server.
 func NewTransport(ctx context.Context, dial func(ctx context.Context, address string) (net.Conn, error)) *Transport {
 	t := &Transport{ctx: ctx, plain: newPlainTransport(dial)}
-	t.mu.links = map[string]*link{}
+	t.mu.offers = map[string]*offer{}
 	t.streams = &http.Transport{
 		DialContext: func(ctx context.Context, _, server string) (net.Conn, error) {
-			return upgrade(ctx, t.plain.probes, server)
+			conn, err := upgrade(ctx, t.plain.probes, server)
+			if err != nil {
+				return nil, err
+			}
+			owner, _ := ctx.Value(connectionKey{}).(*connection) // connect has set it
+			return heardConn{conn, owner}, nil
 		},
 		DisableCompression: true, IdleConnTimeout: unusedAfter,
 	}
@@ -127,59 +161,60 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 }
 
 // reserve returns a connection on which one stream is reserved.
-func (t *Transport) reserve(ctx context.Context, server string) (*http.ClientConn, error) {
+func (t *Transport) reserve(ctx context.Context, server string) (*connection, error) {
 	for range 2 {
-		l := t.linkTo(server)
-		full := l.isDone() && refusalIn(l.err) != nil
-		if l.lacksStreams() && !full {
+		o := t.offerTo(server)
+		full := o.isDone() && refusalIn(o.err) != nil
+		if o.lacksStreams() && !full {
 			return nil, errDeclined
 		}
 		select {
-		case <-l.done:
+		case <-o.done:
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
-		if l.err != nil {
-			return nil, l.err
+		if o.err != nil {
+			return nil, o.err
 		}
-		if l.conn.Reserve() == nil {
-			return l.conn, nil
+		if o.conn.Reserve() == nil {
+			return o.conn, nil
 		}
-		t.retire(server, l) // it is full or has run out of stream IDs, or its server is stopping
+		t.retire(server, o) // it is full or has run out of stream IDs, or its server is stopping
 	}
 	return nil, errUnusable
 }
 
-// linkTo returns the link to a server, and starts an attempt if necessary.
-func (t *Transport) linkTo(server string) *link {
+// offerTo returns the offer to a server, and starts an attempt if necessary.
+func (t *Transport) offerTo(server string) *offer {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	last := t.mu.links[server]
+	last := t.mu.offers[server]
 	if last != nil && !last.expired() {
 		return last
 	}
-	maps.DeleteFunc(t.mu.links, func(_ string, l *link) bool {
-		return l.expired() && (!l.lacksStreams() || time.Since(l.at) >= forgetAfter)
+	maps.DeleteFunc(t.mu.offers, func(_ string, o *offer) bool {
+		return o.expired() && (!o.lacksStreams() || time.Since(o.at) >= forgetAfter)
 	})
-	l := &link{declined: last != nil && last.lacksStreams(), done: make(chan struct{})}
-	t.mu.links[server] = l
+	o := &offer{declined: last != nil && last.lacksStreams(), done: make(chan struct{})}
+	t.mu.offers[server] = o
 	go func() { // it outlasts the request, so that a slow handshake is not repeated
-		defer close(l.done)
-		l.conn, l.err = t.connect(server)
-		l.at = time.Now()
+		defer close(o.done)
+		o.conn, o.err = t.connect(t.ctx, server)
+		o.at = time.Now()
 	}()
-	return l
+	return o
 }
 
-func (t *Transport) connect(server string) (*http.ClientConn, error) {
-	ctx, cancel := context.WithTimeout(t.ctx, connectTimeout)
+func (t *Transport) connect(ctx context.Context, server string) (*connection, error) {
+	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	// Until the server's settings have arrived, the connection would count as full at 100 streams. They precede any response.
 	first, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server+readyPath, nil)
 	if err != nil {
 		return nil, err
 	}
-	conn, err := t.streams.NewClientConn(ctx, "http", server)
+	conn := &connection{opened: time.Now()}
+	conn.ClientConn, err = t.streams.NewClientConn(context.WithValue(ctx, connectionKey{}, conn), "http", server)
 	if err != nil {
 		return nil, err
 	}
@@ -192,23 +227,44 @@ func (t *Transport) connect(server string) (*http.ClientConn, error) {
 	return conn, nil
 }
 
-// Retire sends no further requests on the connection to a server, unless that was opened after the given time. Requests in
-// flight continue, because the server may only be slow, and some of them cannot be repeated.
-func (t *Transport) Retire(server string, failed time.Time) {
-	t.mu.Lock()
-	l := t.mu.links[server]
-	t.mu.Unlock()
-	if l != nil && l.isDone() && l.conn != nil && !l.at.After(failed) {
-		t.retire(server, l)
-	}
-}
-
-// retire forgets a link. Its connection closes when it is unused or silent.
-func (t *Transport) retire(server string, l *link) {
+// current returns the connection that new requests to a server use, or nil.
+func (t *Transport) current(server string) *connection {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if t.mu.links[server] == l {
-		delete(t.mu.links, server)
+	if o := t.mu.offers[server]; o != nil && o.isDone() && !o.expired() {
+		return o.conn
+	}
+	return nil
+}
+
+// open returns a connection to a server. A firewall may have forgotten one that is silent, but its server may also be slow, so it
+// is replaced only once a new one works. Requests in flight continue on it, because some of them cannot be repeated.
+func (t *Transport) open(ctx context.Context, server string) (*connection, error) {
+	if old := t.current(server); old == nil || old.silence() < probeTimeout {
+		conn, err := t.reserve(ctx, server)
+		if err == nil {
+			conn.Release()
+		}
+		return conn, err
+	}
+	conn, err := t.connect(ctx, server)
+	if err != nil {
+		return nil, err
+	}
+	o := &offer{done: make(chan struct{}), at: time.Now(), conn: conn}
+	close(o.done)
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.mu.offers[server] = o
+	return conn, nil
+}
+
+// retire forgets an offer. Its connection closes when it is unused or silent.
+func (t *Transport) retire(server string, o *offer) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.mu.offers[server] == o {
+		delete(t.mu.offers, server)
 	}
 }
 

@@ -54,7 +54,7 @@ func withTransport(t *testing.T, offers int32, test func(*testing.T, *transportR
 		})
 		rig.relay = &Relay{
 			Context: t.Context(), Servers: func() []string { return []string{"a:1"} }, Window: 7 * time.Second,
-			Transport: transport, Retire: transport.Retire, Traits: traitsOf, Logger: hclog.NewNullLogger(),
+			Transport: transport, Conns: transport, Traits: traitsOf, Logger: hclog.NewNullLogger(),
 		}
 		if !rig.relay.Ready(t.Context()) {
 			t.Fatal("the server is not ready")
@@ -68,6 +68,8 @@ func (rig *transportRig) handler(upgraded *peernet.Listener) http.HandlerFunc {
 		switch status := int(rig.offers.Load()); {
 		case r.URL.Path == "/wait", WantsStreams(r) && status == 0:
 			<-r.Context().Done()
+		case r.URL.Path == StatusPath:
+			http.NotFound(w, r)
 		case !WantsStreams(r):
 			_, _ = io.WriteString(w, r.Proto)
 		case status == http.StatusSwitchingProtocols:
@@ -181,7 +183,7 @@ func TestBlockedNewConnectionsWithoutStreams(t *testing.T) {
 			time.Sleep(time.Second)
 			rig.relay.Ready(t.Context())
 		}
-		got := rig.relay.probed(t.Context(), "a:1")
+		got := rig.relay.verdictOf("a:1")
 		if got.health == ready || !strings.Contains(fmt.Sprint(got.pathErr), "new connections fail") {
 			t.Errorf("the server is %v: %v", got.health, got.pathErr)
 		}

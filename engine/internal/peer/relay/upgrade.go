@@ -20,8 +20,8 @@ import (
 const (
 	// streamsProtocol is the value of the Upgrade header. An incompatible change needs another one.
 	streamsProtocol = "holdfast-streams/1"
-	// connectTimeout limits the handshake and the upgrade together.
-	connectTimeout = 5 * time.Second
+	// connectTimeout limits the handshake and the upgrade together. An attempt that is abandoned wastes the work of a busy server.
+	connectTimeout = 10 * time.Second
 
 	// StreamWindow is how much of a body may have arrived without being read.
 	StreamWindow = 128 << 10
@@ -71,7 +71,7 @@ func streamSettings() (*http.Protocols, *http.HTTP2Config) {
 		MaxReceiveBufferPerStream:     StreamWindow,
 		MaxReceiveBufferPerConnection: maxStreams * StreamWindow, // so that unread streams can never block the others
 		MaxReadFrameSize:              frameBytes,
-		MaxEncoderHeaderTableSize:     paddingBytes, // a larger table would replace the padding of path.go by an index
+		MaxEncoderHeaderTableSize:     paddingBytes, // a larger table would replace the padding of status.go by an index
 		WriteByteTimeout:              stuckAfter,
 	}
 }

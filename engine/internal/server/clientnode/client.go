@@ -120,8 +120,9 @@ func (c *Client) start() error {
 	transport := relay.NewTransport(c.ctx, c.dial)
 	c.relay = &relay.Relay{
 		Context: c.ctx, Servers: c.servers.List, Window: c.cfg.RetryWindow, Number: c.number, Observe: c.access.observe, Logger: c.log.Named("relay"),
-		Traits: httpapi.Traits, Transport: &lineageTransport{Transport: transport, log: c.log}, Retire: transport.Retire,
+		Traits: httpapi.Traits, Conns: transport,
 	}
+	c.relay.Transport = &lineageTransport{Transport: transport, log: c.log, recovered: c.relay.Recheck}
 	c.servers.Relay, c.access.relay = c.relay, c.relay
 	c.views = c.newViews()
 	c.access.viewed = c.views.HasToken
@@ -212,7 +213,7 @@ func (c *Client) run() {
 		if err == nil {
 			c.access.beginAttempt()
 			c.wg.Go(func() { c.joinGossip(seed) })
-			c.wg.Go(func() { c.access.follow(c.ctx) })
+			c.wg.Go(func() { c.access.follow(relay.InBackground(c.ctx)) })
 			c.servers.Run(c.ctx)
 			return
 		}
@@ -221,7 +222,7 @@ func (c *Client) run() {
 			logged = digits.ReplaceAllString(why, "")
 			c.log.Warn("no server of the cluster has responded yet", "error", err)
 		}
-		if !retry.SleepOrWake(c.ctx, wait, c.retry) {
+		if !retry.SleepOrWake(c.ctx, wait/2+rand.N(wait/2), c.retry) {
 			return
 		}
 	}

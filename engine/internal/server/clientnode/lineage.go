@@ -23,8 +23,9 @@ var errAbandonedServer = errors.New("the cluster was recovered without this serv
 // recovery abandoned: they can elect their own leader, and are usually still in retry_join.
 type lineageTransport struct {
 	*relay.Transport
-	log hclog.Logger
-	mu  struct {
+	log       hclog.Logger
+	recovered func() // called when the servers in use may have become abandoned
+	mu        struct {
 		sync.Mutex
 		newest lineage.ID
 		warned bool // since newest changed
@@ -63,6 +64,7 @@ func (t *lineageTransport) admit(server, header string) error {
 		return errAbandonedServer
 	case relation != lineage.Same && len(id.Recoveries) > 0:
 		t.mu.newest, t.mu.warned = id, false
+		t.recovered()
 	}
 	return nil
 }

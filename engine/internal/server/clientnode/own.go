@@ -29,7 +29,7 @@ func withToken(ctx context.Context, secret string) context.Context {
 
 // RoundTrip implements http.RoundTripper.
 func (t *ownRequests) RoundTrip(req *http.Request) (*http.Response, error) {
-	req = req.Clone(relay.With(req.Context(), frontend.OwnHeader, "1"))
+	req = req.Clone(relay.With(relay.InBackground(req.Context()), frontend.OwnHeader, "1"))
 	if secret, _ := req.Context().Value(tokenKey{}).(string); secret != "" {
 		req.Header.Set("X-Consul-Token", secret)
 	}

@@ -24,7 +24,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // tokenCache implements authz.NodeAccess for a client node: the servers resolve tokens, without a leader if they have lost it. Their
@@ -93,8 +92,6 @@ const (
 	tokenTime = time.Second
 	// leaderTime is how long a check waits for the leader before it accepts the state of any server.
 	leaderTime = 2 * time.Second
-	// serverPause is how often a check looks for a server while none responds.
-	serverPause = 100 * time.Millisecond
 	// resolvedTime is used instead of tokenTime in two cases: for the response that ACLs are disabled, and for a cached
 	// token while no server responds.
 	resolvedTime = 10 * time.Second
@@ -334,6 +331,7 @@ func (a *tokenCache) ask(ctx context.Context, secret string) (answer, error) {
 		return a.askCurrent(ctx, secret)
 	}
 	for {
+		changed := a.relay.Changed()
 		responds, hasLeader := a.relay.Reach(ctx)
 		if hasLeader {
 			bound, cancel := context.WithTimeout(ctx, leaderTime)
@@ -347,7 +345,9 @@ func (a *tokenCache) ask(ctx context.Context, secret string) (answer, error) {
 		if responds {
 			return a.askStale(ctx, secret)
 		}
-		if !retry.Sleep(ctx, serverPause) {
+		select {
+		case <-changed:
+		case <-ctx.Done():
 			return answer{}, errUnresolvable
 		}
 	}

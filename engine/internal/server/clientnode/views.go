@@ -23,9 +23,14 @@ func (c *Client) newViews() *views.Store {
 type viewServers struct{ *relay.Members }
 
 // Choose implements views.Servers.
-func (s viewServers) Choose(ctx context.Context) (string, bool) { return s.Relay.Current(ctx) }
+func (s viewServers) Choose(ctx context.Context) (string, bool) {
+	return s.Relay.Current(relay.InBackground(ctx))
+}
 
 // Dial implements views.Servers.
 func (s viewServers) Dial(ctx context.Context, server string) (io.ReadWriteCloser, error) {
+	if s.Relay.Pushes(server) {
+		return viewproto.Open(ctx, s.Relay.Transport, server)
+	}
 	return viewproto.Dial(ctx, s.Relay.Transport, server)
 }

@@ -4,7 +4,6 @@
 package publisher
 
 import (
-	"net"
 	"slices"
 	"time"
 )
@@ -13,7 +12,7 @@ import (
 const progressBytes = 64 << 10
 
 // A progressWriter fails a write that stalls, but not one that is merely large.
-type progressWriter struct{ conn net.Conn }
+type progressWriter struct{ conn Conn }
 
 // Write implements io.Writer.
 func (w progressWriter) Write(b []byte) (written int, _ error) {

@@ -18,7 +18,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
+	"io"
 	"sync"
 	"time"
 
@@ -57,6 +57,13 @@ type Replica interface {
 type Access interface {
 	On() (on, allows bool)
 	Holder(ctx context.Context, hash string) (*acl.Identity, error)
+}
+
+// Conn is a client node's connection, or a stream on it. Close interrupts reads and writes.
+type Conn interface {
+	io.ReadWriteCloser
+	SetReadDeadline(time.Time) error
+	SetWriteDeadline(time.Time) error
 }
 
 // Config configures a Publisher. All fields but Ledger and CountWatch are required.
@@ -120,7 +127,7 @@ func (p *Publisher) Admit(ctx context.Context) error {
 
 // Serve serves a client node's connection until it fails, the ledger evicts it, ctx is canceled, or Admit would fail. It closes
 // the connection, and returns why.
-func (p *Publisher) Serve(ctx context.Context, conn net.Conn, node string, version viewproto.Version) error {
+func (p *Publisher) Serve(ctx context.Context, conn Conn, node string, version viewproto.Version) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	holding, err := p.cfg.Ledger.Hold(budget.Node(node), budget.View, budget.Cost{Bytes: sessionBytes}, func() { cancel(errEvicted) })

@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"sync"
 	"time"
 
@@ -42,7 +41,7 @@ var errEvicted = errors.New("the server is short of memory, and this client node
 // and the caller of run writes updates. Only the last uses the fields below mu.
 type session struct {
 	publisher *Publisher
-	conn      net.Conn
+	conn      Conn
 	node      string
 	version   viewproto.Version
 	holding   *budget.Holding
@@ -78,7 +77,7 @@ type rules struct {
 	on, allows bool
 }
 
-func newSession(p *Publisher, conn net.Conn) *session {
+func newSession(p *Publisher, conn Conn) *session {
 	return &session{
 		publisher: p, conn: conn, wake: make(chan struct{}, 1), barrier: make(chan struct{}, 1), drained: make(chan struct{}, 1),
 		feeds: map[viewproto.Topic]*feed{}, subscriptions: map[uint64]*feed{},

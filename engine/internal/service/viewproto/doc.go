@@ -4,8 +4,8 @@
 // Package viewproto is the protocol by which a server (package publisher) keeps the views of a client node (package views)
 // up to date. It starts no goroutines and stores nothing.
 //
-// A client node upgrades one of its HTTP connections to a server (upgrade.go). It then sends requests, and the server sends
-// updates (message.go):
+// A client node opens a stream on its connection to a server (stream.go). If either is older than 0.5.0, it upgrades another
+// connection instead (upgrade.go). It then sends requests, and the server sends updates (message.go):
 //
 //   - A subscription asks for a topic with a token. The server grants it a stream, or ends it.
 //   - A stream is the list of a topic's instances that some tokens may read. The subscriptions of a connection that see

@@ -65,13 +65,18 @@ func Dial(ctx context.Context, via http.RoundTripper, server string) (io.ReadWri
 	if conn, ok := resp.Body.(io.ReadWriteCloser); ok && resp.StatusCode == http.StatusSwitchingProtocols {
 		return conn, nil
 	}
+	return nil, failure(resp)
+}
+
+// failure returns the error for a response that starts no views, and closes it.
+func failure(resp *http.Response) error {
 	defer resp.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 200)) // it only explains the status
 	// Releases without views respond with 404.
 	if resp.StatusCode == http.StatusNotFound || resp.StatusCode == StatusRefused {
-		return nil, fmt.Errorf("%w: status %d: %s", ErrRefused, resp.StatusCode, text)
+		return fmt.Errorf("%w: status %d: %s", ErrRefused, resp.StatusCode, text)
 	}
-	return nil, fmt.Errorf("status %d: %s", resp.StatusCode, text)
+	return fmt.Errorf("status %d: %s", resp.StatusCode, text)
 }
 
 // Requested reports whether a request was sent by Dial.

@@ -59,7 +59,7 @@ func StartKeyNode(cfg KeyConfig) *KeyNode {
 		Gossiped: func() map[string]string { return nil },
 	}
 	members.Relay = &relay.Relay{
-		Context: ctx, Servers: members.List, Window: holdTimeout, Logger: log, Transport: transport, Retire: transport.Retire,
+		Context: ctx, Servers: members.List, Window: holdTimeout, Logger: log, Transport: transport, Conns: transport,
 	}
 	n := &KeyNode{token: cfg.Token, mode: views.Leader, relay: members.Relay}
 	if cfg.Stale {
@@ -69,7 +69,7 @@ func StartKeyNode(cfg KeyConfig) *KeyNode {
 	var wg sync.WaitGroup
 	wg.Go(func() { members.Run(ctx) })
 	wg.Go(func() { n.store.Run(ctx) })
-	wg.Go(func() { n.watchOwnEntry(ctx, cfg.Node) })
+	wg.Go(func() { n.watchOwnEntry(relay.InBackground(ctx), cfg.Node) })
 	n.stop = func() {
 		cancel()
 		wg.Wait()
@@ -135,9 +135,14 @@ func (n *KeyNode) relayed(ctx context.Context, path string, after uint64, mode v
 // relayServers implements views.Servers.
 type relayServers struct{ *relay.Members }
 
-func (s relayServers) Choose(ctx context.Context) (string, bool) { return s.Relay.Current(ctx) }
+func (s relayServers) Choose(ctx context.Context) (string, bool) {
+	return s.Relay.Current(relay.InBackground(ctx))
+}
 
 func (s relayServers) Dial(ctx context.Context, server string) (io.ReadWriteCloser, error) {
+	if s.Relay.Pushes(server) {
+		return viewproto.Open(ctx, s.Relay.Transport, server)
+	}
 	return viewproto.Dial(ctx, s.Relay.Transport, server)
 }
 

@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-func TestWaitingRequestsShareOneMonitor(t *testing.T) {
+func TestWaitingRequestsShareOneLink(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const watches = 100
 		r, n := newRelay(t, healthy(hangs), healthy(responds(200, "b")))
@@ -20,8 +20,8 @@ func TestWaitingRequestsShareOneMonitor(t *testing.T) {
 			synctest.Wait()
 			r.mu.Lock()
 			defer r.mu.Unlock()
-			for _, m := range r.mu.monitors {
-				count += m.waiting
+			for _, l := range r.mu.links {
+				count += l.waiting
 			}
 			return count
 		}
@@ -36,15 +36,15 @@ func TestWaitingRequestsShareOneMonitor(t *testing.T) {
 		}
 		time.Sleep(time.Minute)
 		if got := waiting(); got != watches {
-			t.Errorf("%d of %d watches wait on a monitor", got, watches)
+			t.Errorf("%d of %d watches wait on a link", got, watches)
 		}
 		n.Store("a", hangs)
 		start := time.Now()
 		if wg.Wait(); time.Since(start) > 4*time.Second {
 			t.Errorf("the watches moved after %v", time.Since(start))
 		}
-		if waiting() != 0 || len(r.mu.monitors) != 0 {
-			t.Error("a monitor outlived its requests")
+		if waiting() != 0 {
+			t.Error("a completed request keeps its link open")
 		}
 	})
 }
