@@ -15,6 +15,9 @@ const (
 	// The pause after an attempt to connect doubles within these bounds.
 	minDialPause = 100 * time.Millisecond
 	maxDialPause = 6 * time.Second
+	// wastedSteps is how many more times the pause of an idle node doubles after a failure that may have cost a handshake. A
+	// server that is starting or stopping completes the handshake before it refuses.
+	wastedSteps = 3
 	// urgentPause limits the pause while an application waits. The duration of the last attempt is added, so that servers
 	// whose handshakes are slow get fewer of them.
 	urgentPause = time.Second
@@ -34,6 +37,7 @@ const (
 type dialer struct {
 	running  int
 	attempts int           // since it was last calm
+	wasted   int           // those that have failed, although the port was not closed
 	ended    time.Time     // of the last attempt
 	took     time.Duration // its duration
 	share    float64       // of the pause that applies after it
@@ -46,10 +50,12 @@ func jitter(d time.Duration) time.Duration { return d/2 + rand.N(d/2) }
 // pause returns the time between two attempts, before jitter.
 func (d *dialer) pause(addresses int, urgent bool) time.Duration {
 	limit := max(dialRound/time.Duration(addresses), urgentPause+d.took)
+	steps := d.attempts + wastedSteps*d.wasted
 	if urgent {
+		steps = d.attempts
 		limit = urgentPause + d.took
 	}
-	return retry.Backoff{Min: minDialPause, Max: min(limit, maxDialPause)}.Delay(d.attempts)
+	return retry.Backoff{Min: minDialPause, Max: min(limit, maxDialPause)}.Delay(steps)
 }
 
 // dialLocked starts an attempt.
@@ -57,6 +63,7 @@ func (r *Relay) dialLocked(l *link) {
 	d := &r.mu.dialer
 	if d.running == 0 && time.Since(d.ended) >= calmAfter {
 		d.attempts = 0
+		d.wasted = 0
 	}
 	d.running++
 	w := &watcher{relay: r, link: l, recheck: make(chan struct{}, 1)}

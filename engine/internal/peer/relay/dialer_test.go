@@ -23,6 +23,8 @@ func TestDialPause(t *testing.T) {
 	}{
 		{"first", dialer{attempts: 1}, 3, false, minDialPause},
 		{"third", dialer{attempts: 3}, 3, true, 4 * minDialPause},
+		{"wasted handshakes", dialer{attempts: 2, wasted: 2}, 3, false, maxDialPause},
+		{"the same with a request", dialer{attempts: 2, wasted: 2}, 3, true, 2 * minDialPause},
 		{"idle", dialer{attempts: 99}, 1, false, maxDialPause},
 		{"many addresses", dialer{attempts: 99}, 9, false, 2 * time.Second},
 		{"very many addresses", dialer{attempts: 99}, 900, false, urgentPause},

@@ -293,6 +293,9 @@ func (w *watcher) end(err error) {
 	defer r.mu.Unlock()
 	switch w {
 	case l.dialing:
+		if !errors.Is(err, sockerr.Refused) {
+			r.mu.dialer.wasted++
+		}
 		r.endDialLocked(l)
 	case l.watcher:
 		l.watcher = nil

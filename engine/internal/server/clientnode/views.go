@@ -23,9 +23,7 @@ func (c *Client) newViews() *views.Store {
 type viewServers struct{ *relay.Members }
 
 // Choose implements views.Servers.
-func (s viewServers) Choose(ctx context.Context) (string, bool) {
-	return s.Relay.Current(relay.InBackground(ctx))
-}
+func (s viewServers) Choose(ctx context.Context) (string, bool) { return s.Relay.Current(ctx) }
 
 // Dial implements views.Servers.
 func (s viewServers) Dial(ctx context.Context, server string) (io.ReadWriteCloser, error) {

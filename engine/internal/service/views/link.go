@@ -16,6 +16,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -24,6 +25,8 @@ const (
 	// The pause between two attempts to connect doubles within these bounds.
 	minPause = 50 * time.Millisecond
 	maxPause = time.Second
+	// urgentAfter is the time without a leader that still leaves a few attempts to connect before waiting reads fail.
+	urgentAfter = minLeaderLoss - 2*maxPause
 	// linkTimeout closes a connection on which nothing arrives.
 	linkTimeout = 6 * time.Second
 	// unchosenTicks is how long a link stays with a server that the relay no longer chooses, if no other is ready. The delay
@@ -99,7 +102,7 @@ type link struct {
 
 func (l *link) run(ctx context.Context) (err error) {
 	s := l.store
-	if l.server, _ = s.cfg.Servers.Choose(ctx); l.server == "" {
+	if l.server, _ = s.choose(ctx); l.server == "" {
 		return errNoServer
 	}
 	if l.conn, err = s.cfg.Servers.Dial(ctx, l.server); err != nil {
@@ -116,6 +119,17 @@ func (l *link) run(ctx context.Context) (err error) {
 	return context.Cause(ctx)
 }
 
+// choose is Servers.Choose. It hurries the relay's dialer only when waiting reads are about to fail.
+func (s *Store) choose(ctx context.Context) (server string, ready bool) {
+	s.mu.Lock()
+	urgent := s.mu.watching > 0 && min(time.Since(s.mu.contact), time.Since(s.mu.presumed)) > urgentAfter
+	s.mu.Unlock()
+	if !urgent {
+		ctx = relay.InBackground(ctx)
+	}
+	return s.cfg.Servers.Choose(ctx)
+}
+
 // watch returns why the link is to be closed. It follows the relay, which spreads the nodes over the servers, and
 // rejects those that a recovery has abandoned. Such a server can still confirm barriers.
 func (l *link) watch(ctx context.Context) error {
@@ -124,7 +138,7 @@ func (l *link) watch(ctx context.Context) error {
 		if time.Since(s.epoch)-time.Duration(l.received.Load()) >= linkTimeout {
 			return errSilent
 		}
-		server, ready := s.cfg.Servers.Choose(ctx)
+		server, ready := s.choose(ctx)
 		if unchosen++; server == l.server {
 			unchosen = 0
 		} else if ready || unchosen >= unchosenTicks {

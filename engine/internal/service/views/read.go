@@ -231,6 +231,8 @@ func (r read) awaitChange(ctx context.Context, q *Query) (waited bool, _ error) 
 		if closed(r.mu.noLeader) { // a server decides how long this request waits for an election
 			return false, ErrNoView
 		}
+		r.mu.watching++
+		defer func() { r.mu.watching-- }()
 		if !q.Topic.Kind.HasKeys() { // a change of keys arrives with its confirmation
 			r.mu.barrierSoon = true // so that a change need not wait for one
 		}

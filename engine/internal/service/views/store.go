@@ -119,6 +119,7 @@ type Store struct {
 		ping, barrier      bool                // the link is to send one now
 		barrierSoon        bool                // or in place of its next periodic ping
 		confirming         int                 // reads that wait for a barrier
+		watching           int                 // blocking reads that fail without a leader
 		sent               uint64              // the number of the last ping or barrier
 		synced, confirmed  uint64              // the last ones that were acknowledged for all views
 		contact            time.Time           // when the views were last known to be as recent as the leader's state

@@ -135,9 +135,7 @@ func (n *KeyNode) relayed(ctx context.Context, path string, after uint64, mode v
 // relayServers implements views.Servers.
 type relayServers struct{ *relay.Members }
 
-func (s relayServers) Choose(ctx context.Context) (string, bool) {
-	return s.Relay.Current(relay.InBackground(ctx))
-}
+func (s relayServers) Choose(ctx context.Context) (string, bool) { return s.Relay.Current(ctx) }
 
 func (s relayServers) Dial(ctx context.Context, server string) (io.ReadWriteCloser, error) {
 	if s.Relay.Pushes(server) {
