@@ -45,7 +45,7 @@ func (s *machine) config(p *process) node.Config {
 		AdvertiseAddress: s.address(), Network: p.port, ListenHTTP: p.port.Listen, TimeOfDay: s.timeOfDay,
 		Logger: &logger{Logger: hclog.NewNullLogger(), process: p},
 	}
-	if c.Gossip || c.Clients > 0 || len(c.Expect) > 0 {
+	if c.Gossip || c.Clients > 0 || c.Fleet > 0 || len(c.Expect) > 0 {
 		cfg.Gossip = &node.Gossip{}
 	}
 	if s.isClient() {

@@ -30,6 +30,7 @@
 //     (disk_space.go). No snapshot exceeds the space that occupy leaves;
 //   - a copy and its original do not both keep running while another server reaches both, the cluster is not healthy while
 //     its replicas differ, and the status reports exactly the clocks that differ (judge_status.go);
+//   - while no write succeeds, a fleet sends fewer bytes than at rest, and each node dials at most every 3 s (judge_fleet.go);
 //   - no server votes twice in a term, and no term has two leaders, unless a server has returned to an earlier state;
 //   - no server is quarantined or has a differing state hash, and only a damaged one reports corruption;
 //   - a damaged server votes again without an operator, except that the schedule restores the files that no other server has,
@@ -46,6 +47,7 @@
 // When all faults are over (judge_converge.go):
 //
 //   - every node accepts writes;
+//   - a fleet is ready and quiet again, and each of its nodes has opened at most three connections per event, besides gossip;
 //   - all servers have the same membership, in which each votes and none has the ID of an erased log;
 //   - in every partition, all servers have the same state hash and write byte-identical raft snapshots;
 //   - nothing that abandoned servers wrote is visible;

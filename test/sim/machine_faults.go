@@ -99,7 +99,7 @@ func (s *machine) pause() (end func()) {
 	s.wasPaused.Store(true)
 	resumed := s.w.load.Load().Paused(s.name)
 	thaw := s.impair(schedule.Event{Disks: baddisk.Disks, Impairment: baddisk.Impairment{Fault: baddisk.Stall}})
-	reconnect := s.w.separate([]string{s.name}, append(namesOf(s.w.all), clientMachine))
+	reconnect := s.w.separate([]string{s.name}, append(s.w.nodeNames(), clientMachine))
 	return schedule.Both(schedule.Both(thaw, reconnect), resumed)
 }
 

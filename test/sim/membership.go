@@ -113,6 +113,7 @@ func (w *world) settle() {
 	}
 	w.awaitWrites(w.nodes())
 	w.awaitMembers(w.members())
+	w.judgeFleetSettles()
 	w.begun.Store(0)
 }
 

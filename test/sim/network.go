@@ -48,7 +48,7 @@ func (w *world) separate(these, those []string) (end func()) {
 }
 
 // isolate cuts a node off from all other nodes. Applications still reach it.
-func (w *world) isolate(name string) (end func()) { return w.separate([]string{name}, namesOf(w.all)) }
+func (w *world) isolate(name string) (end func()) { return w.separate([]string{name}, w.nodeNames()) }
 
 // slowLink does not limit the bandwidth if bytesPerSecond is 0.
 func (s *machine) slowLink(delay time.Duration, bytesPerSecond int) (end func()) {

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
 )
@@ -28,24 +29,33 @@ func (w *world) issueCertificates() error {
 		return err
 	}
 	for _, s := range w.all {
-		key, err := pki.NewKey()
-		if err != nil {
+		if s.security, err = w.issueCertificate(ca, s.name); err != nil {
 			return err
 		}
-		id := pki.Identity{Cluster: clusterID, Role: pki.Node, Name: s.name}
-		cert, err := ca.Sign(key.Public(), id, []string{w.net.IP(s.name)}, time.Now(), 365*24*time.Hour)
-		if err != nil {
-			return err
-		}
-		dir := pki.Dir(filepath.Join(w.dir, "certs-"+s.name))
-		if err := errors.Join(dir.Make(), pki.WriteCerts(dir.CA(), ca.Cert), pki.WriteKey(dir.Node().Key, key), pki.WriteCerts(dir.Node().Cert, cert)); err != nil {
-			return err
-		}
-		if s.security, err = pki.Open(dir.Node(), id, pki.Options{}); err != nil {
+	}
+	for _, n := range w.fleet.nodes {
+		if n.security, err = w.issueCertificate(ca, n.name); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+func (w *world) issueCertificate(ca *pki.CA, name string) (node.Security, error) {
+	key, err := pki.NewKey()
+	if err != nil {
+		return nil, err
+	}
+	id := pki.Identity{Cluster: clusterID, Role: pki.Node, Name: name}
+	cert, err := ca.Sign(key.Public(), id, []string{w.net.IP(name)}, time.Now(), 365*24*time.Hour)
+	if err != nil {
+		return nil, err
+	}
+	dir := pki.Dir(filepath.Join(w.dir, "certs-"+name))
+	if err := errors.Join(dir.Make(), pki.WriteCerts(dir.CA(), ca.Cert), pki.WriteKey(dir.Node().Key, key), pki.WriteCerts(dir.Node().Cert, cert)); err != nil {
+		return nil, err
+	}
+	return pki.Open(dir.Node(), id, pki.Options{})
 }
 
 // setUp waits for the new cluster and applies the settings of its configuration.

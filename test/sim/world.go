@@ -29,6 +29,7 @@ type world struct {
 	dir       string
 	net       *virtual.Network
 	all       []*machine // maxServers servers, in use or spare, and then the client nodes
+	fleet     fleet
 	byName    map[string]*machine
 	load      atomic.Pointer[workload.Run] // nil during setup
 	ballots   ballots
@@ -74,6 +75,7 @@ func newWorld(t *testing.T, config schedule.Cluster) *world {
 	}
 	w.state.members = slices.Clone(w.all[:config.Servers])
 	w.readdress(w.all)
+	w.addFleet()
 	for _, spare := range w.all[config.Servers:maxServers] {
 		spare.addDownFaults(1) // until it is added
 	}
@@ -106,6 +108,8 @@ func (w *world) run(use func()) {
 	}
 	defer func() { down(w.all, (*machine).crash) }() // for good
 	w.setUp()
+	defer w.stopFleet()
+	w.startFleet()
 	if !w.Failed() {
 		use()
 	}

@@ -53,6 +53,7 @@ const (
 type Cluster struct {
 	Servers int   `key:"servers"`
 	Clients int   `key:"clients"` // client nodes, which imply Gossip
+	Fleet   int   `key:"fleet"`   // further client nodes, which are idle and have no faults of their own
 	Order   Names `key:"order"`   // these nodes start one after another, after all others
 
 	Backend      string `key:"backend"`

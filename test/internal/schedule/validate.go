@@ -18,9 +18,15 @@ type scope struct {
 	labels  []string
 }
 
+// maxFleet lets the addresses of a fleet differ in one byte.
+const maxFleet = 250
+
 func newScope(c Cluster) (*scope, error) {
 	if c.Servers < 1 || c.Servers > len(ServerNames) || c.Clients < 0 || c.Clients > len(ClientNames) {
 		return nil, fmt.Errorf("a cluster has 1 to %d servers, and at most %d clients", len(ServerNames), len(ClientNames))
+	}
+	if c.Fleet < 0 || c.Fleet > maxFleet {
+		return nil, fmt.Errorf("a fleet has at most %d nodes", maxFleet)
 	}
 	clients := ClientNames[:c.Clients]
 	s := &scope{cluster: c, names: slices.Concat(ServerNames, clients, Names{Leader, Servers, Nodes})}
