@@ -33,6 +33,9 @@ const (
 	probeTimeout = 2 * time.Second
 	// recheckInterval is the shortest time between two probes of a server.
 	recheckInterval = 200 * time.Millisecond
+	// unnoticedFor is how long a silent server is presumed to have failed before it counts as down. If only the way to it is cut,
+	// the end of its stream of statuses still arrives, and delays that verdict by up to probeTimeout.
+	unnoticedFor = 3 * time.Second
 	// downTTL is how long a failure is remembered after the link was last needed.
 	downTTL = 10 * time.Second
 	// electionGrace is the longest time for which an idle node stays with a server that has lost its leader. Most elections are
@@ -153,7 +156,11 @@ func (r *Relay) aliveAt(server string) time.Time {
 	if l.conn != nil {
 		silence = min(silence, l.conn.silence())
 	}
-	return time.Now().Add(-max(silence-pingAfter, 0))
+	ago := max(silence-pingAfter, 0)
+	if l.health == down && l.watcher != nil {
+		ago = max(ago, unnoticedFor)
+	}
+	return time.Now().Add(-ago)
 }
 
 // keep keeps the link to a server open until release is called.
