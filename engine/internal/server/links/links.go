@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/publisher"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
@@ -32,6 +33,12 @@ type Config struct {
 	Draining context.Context
 }
 
+// maxStreams limits the streams of one kind, because their headers and unread bodies are not charged. A node needs one, and
+// the others allow for connections that have failed without being closed.
+const maxStreams = 8
+
+type streamKind struct{ node, path string }
+
 type handler struct {
 	cfg   Config
 	node  *wiring.Config
@@ -40,7 +47,7 @@ type handler struct {
 
 	mu struct {
 		sync.Mutex
-		views map[string]int // the streams of each client node that has any
+		streams map[streamKind]int // no entry is zero
 	}
 }
 
@@ -48,7 +55,7 @@ type handler struct {
 func (c Config) Wrap(node *wiring.Config, next http.Handler) http.Handler {
 	h := &handler{cfg: c, node: node, next: next}
 	h.board.sample = h.status
-	h.mu.views = map[string]int{}
+	h.mu.streams = map[streamKind]int{}
 	return h
 }
 
@@ -65,7 +72,25 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.next.ServeHTTP(w, r)
 		return
 	}
+	kind := streamKind{peernet.Caller(r.Context()), r.URL.Path}
+	streams := h.count(kind, 1)
+	defer h.count(kind, -1)
+	if streams > maxStreams {
+		http.Error(w, "this node has too many streams", http.StatusTooManyRequests)
+		return
+	}
 	serve(w, r)
+}
+
+// count adds to the number of streams of a kind, and returns the sum.
+func (h *handler) count(kind streamKind, n int) int {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.mu.streams[kind] += n
+	if h.mu.streams[kind] == 0 {
+		delete(h.mu.streams, kind)
+	}
+	return h.mu.streams[kind]
 }
 
 func forApplication(r *http.Request) bool {

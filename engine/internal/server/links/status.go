@@ -48,6 +48,10 @@ func (h *handler) status() (s relay.Status) {
 
 // serveStatus sends the status, and then its changes for relay.StatusTime.
 func (h *handler) serveStatus(w http.ResponseWriter, r *http.Request) {
+	if r.Method != http.MethodGet || r.ContentLength != 0 {
+		http.Error(w, "the request must be a GET without a body", http.StatusBadRequest)
+		return
+	}
 	account := admission.ConnOf(r.Context())
 	holding, err := h.node.Admission.Ledger().TryHold(account.Peer, budget.Response, budget.Cost{Bytes: streamBytes}, account.Disconnect)
 	if err != nil {

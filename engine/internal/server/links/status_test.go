@@ -4,6 +4,8 @@
 package links
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -45,4 +47,29 @@ func TestBoard(t *testing.T) {
 			t.Errorf("%d samples without a reader", n)
 		}
 	})
+}
+
+func TestRefusedStatusStreams(t *testing.T) {
+	for _, tc := range []struct {
+		method     string
+		length     int64
+		open, want int
+	}{
+		{http.MethodPost, 0, 0, http.StatusBadRequest},
+		{http.MethodGet, 1, 0, http.StatusBadRequest},
+		{http.MethodGet, -1, maxStreams - 1, http.StatusBadRequest},
+		{http.MethodGet, 0, maxStreams, http.StatusTooManyRequests},
+	} {
+		kind := streamKind{path: relay.StatusPath}
+		h := &handler{}
+		h.mu.streams = map[streamKind]int{kind: tc.open}
+		r := httptest.NewRequest(tc.method, relay.StatusPath, http.NoBody)
+		r.ProtoMajor = 2
+		r.ContentLength = tc.length
+		w := httptest.NewRecorder()
+		h.ServeHTTP(w, r)
+		if open := h.count(kind, 0); w.Code != tc.want || open != tc.open {
+			t.Errorf("%+v: status %d, and %d streams remain", tc, w.Code, open)
+		}
+	}
 }

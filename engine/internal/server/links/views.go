@@ -14,24 +14,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 )
 
-// maxViewStreams limits the streams of one client node, because their unread requests are not charged. A node needs one, and
-// the others allow for connections that have failed without being closed.
-const maxViewStreams = 8
-
 // serveViews serves the views of a client node until the server drains.
 func (h *handler) serveViews(w http.ResponseWriter, r *http.Request) {
 	node := peernet.Caller(r.Context())
-	streams := h.countViews(node, 1)
-	defer h.countViews(node, -1)
 	switch err := errors.Join(h.cfg.Draining.Err(), h.cfg.Views.Admit(r.Context())); {
 	case errors.Is(err, viewproto.ErrRefused):
 		http.Error(w, err.Error(), viewproto.StatusRefused)
 		return
 	case err != nil:
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
-		return
-	case streams > maxViewStreams:
-		http.Error(w, "this node has too many streams of views", http.StatusTooManyRequests)
 		return
 	}
 	defer func() { // net/http would log it only at the level debug
@@ -42,17 +33,6 @@ func (h *handler) serveViews(w http.ResponseWriter, r *http.Request) {
 	conn := stream{Reader: r.Body, ResponseController: http.NewResponseController(w), w: w, reset: admission.ConnOf(r.Context()).Disconnect}
 	err := h.cfg.Views.Serve(h.cfg.Draining, conn, node, viewproto.VersionOf(r))
 	h.node.Logger.Debug("stopped updating the views of a client node", "node", node, "error", err)
-}
-
-// countViews adds to the number of a node's streams, and returns the sum.
-func (h *handler) countViews(node string, n int) int {
-	h.mu.Lock()
-	defer h.mu.Unlock()
-	h.mu.views[node] += n
-	if h.mu.views[node] == 0 {
-		delete(h.mu.views, node)
-	}
-	return h.mu.views[node]
 }
 
 // A stream implements publisher.Conn with a request and its response.
