@@ -47,7 +47,7 @@
 // When all faults are over (judge_converge.go):
 //
 //   - every node accepts writes;
-//   - a fleet is ready and quiet again, and each of its nodes has opened at most three connections per event, besides gossip;
+//   - a fleet is ready and quiet again, and each of its nodes has opened a bounded number of connections per event, besides gossip;
 //   - all servers have the same membership, in which each votes and none has the ID of an erased log;
 //   - in every partition, all servers have the same state hash and write byte-identical raft snapshots;
 //   - nothing that abandoned servers wrote is visible;

@@ -22,8 +22,9 @@ const (
 	dialInterval = 3 * time.Second
 	// reconnectTime is how long the nodes may take to be ready once all servers are.
 	reconnectTime = 10 * time.Second
-	// connectionsPerEvent is how many connections a node may open because of one event, such as the restart of all servers.
-	connectionsPerEvent = 3
+	// connectionsPerServer is how many connections a node may open to each server because of one event. When all restart, it may
+	// move to a server that has yet to stop, be refused after the handshake, and connect again before there is a leader.
+	connectionsPerServer = 3
 	// handshakeBytes allows for a node that returns to its preferred server.
 	handshakeBytes = 8 << 10
 )
@@ -113,8 +114,9 @@ func (w *world) judgeFleetSettles() {
 	}
 	f := &w.fleet
 	opened := f.takeOpened()
-	events := max(w.begun.Load()-1, 1) // without the one that settles
-	if opened > connectionsPerEvent*events {
+	events := max(w.begun.Load()-1, 1)                           // without the one that settles
+	perEvent := int64(connectionsPerServer*len(w.members()) + 1) // and one to return to the preferred server
+	if opened > perEvent*events {
 		w.Fail("a node of the fleet has opened %d connections for %d events", opened, events)
 	}
 	load := f.measure()
