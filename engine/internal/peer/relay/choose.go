@@ -39,6 +39,9 @@ func (r *Relay) Reach(ctx context.Context) (responds, hasLeader bool) {
 	return h > down, h > leaderless
 }
 
+// Hurry looks for a ready server as an urgent request would, but does not block. Requests in the background then use it too.
+func (r *Relay) Hurry() { r.pick(nil, true) }
+
 // choose is pick, but waits for a pending attempt, for at most probeTimeout.
 func (r *Relay) choose(ctx context.Context, excluded []string) (string, health) {
 	for deadline := time.Now().Add(probeTimeout); ; {

@@ -5,6 +5,7 @@ package relay
 
 import (
 	"context"
+	"fmt"
 	"net/http"
 	"net/http/httptest"
 	"sync/atomic"
@@ -29,9 +30,8 @@ func TestDialPause(t *testing.T) {
 		{"many addresses", dialer{attempts: 99}, 9, false, 2 * time.Second},
 		{"very many addresses", dialer{attempts: 99}, 900, false, urgentPause},
 		{"a request waits", dialer{attempts: 99}, 3, true, urgentPause},
-		{"slow handshakes", dialer{attempts: 99, took: 3 * time.Second}, 3, true, 4 * time.Second},
 	} {
-		if got := tc.dialer.pause(tc.addresses, tc.urgent); got != tc.want {
+		if got := tc.dialer.pause(tc.addresses, tc.urgent, 0); got != tc.want {
 			t.Errorf("%s: %v, want %v", tc.name, got, tc.want)
 		}
 	}
@@ -48,7 +48,7 @@ func TestAttemptsDuringAnOutage(t *testing.T) {
 		{"refused, idle", refuses, 0, 21},
 		{"refused, busy", refuses, 20, 121},
 		{"silent, idle", hangs, 0, 13},
-		{"silent, busy", hangs, 20, 18},
+		{"silent, busy", hangs, 20, 36},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -80,7 +80,7 @@ func TestAttemptsDuringAnOutage(t *testing.T) {
 				overlaps.Store(0)
 				time.Sleep(time.Minute)
 				stop()
-				if attempts.Load() > tc.perMinute || overlaps.Load() > 0 || m.Ready() {
+				if attempts.Load() > tc.perMinute || overlaps.Load() > 0 && tc.clients == 0 || m.Ready() {
 					t.Errorf("%d attempts in a minute, %d of them concurrent; ready: %v", attempts.Load(), overlaps.Load(), m.Ready())
 				}
 				n.Store("a", good)
@@ -94,15 +94,68 @@ func TestAttemptsDuringAnOutage(t *testing.T) {
 	}
 }
 
-// The test fails without electionGrace.
-func TestIdleNodeWaitsForAnElection(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		r, _ := newRelay(t, server(503, "", hangs), healthy(hangs))
-		for _, want := range []string{"a", "b"} {
-			if got, _ := r.Current(InBackground(t.Context())); got != want {
-				t.Errorf("the node uses %q, want %q", got, want)
+// The test fails if a silent address holds back urgent attempts at others, and if each stranger has its own turn.
+func TestSilentAddressesHideNoServer(t *testing.T) {
+	for strangers, within := range map[int]time.Duration{0: 2 * dialPatience, 50: 3 * dialPatience} {
+		synctest.Test(t, func(t *testing.T) {
+			good := healthy(responds(200, `["a","b"]`))
+			r, n := newRelay(t, good, good)
+			gossiped := map[string]string{}
+			for i := range strangers {
+				name := fmt.Sprint("stranger-", i)
+				gossiped[name] = name
+				n.Store(name, hangs)
 			}
-			time.Sleep(electionGrace)
-		}
-	})
+			m := &Members{Relay: r, Seeds: func(context.Context) []string { return []string{"a"} }, Gossiped: func() map[string]string { return gossiped }}
+			r.Servers = m.List
+			go m.Run(t.Context())
+			time.Sleep(time.Minute)
+			var attempt atomic.Pointer[time.Time]
+			attempt.Store(new(time.Now()))
+			n.Store("a", hangs)
+			n.Store("b", func(req *http.Request) (*http.Response, error) {
+				attempt.Store(new(time.Now()))
+				return refuses(req)
+			})
+			const step = 50 * time.Millisecond
+			for start := time.Now(); time.Since(start) < time.Minute; time.Sleep(step) {
+				r.Hurry()
+				if blind := time.Since(*attempt.Load()); time.Since(start) > 10*time.Second && blind > within+3*step {
+					t.Fatalf("with %d strangers, b was not tried for %v", strangers, blind)
+				}
+			}
+		})
+	}
+}
+
+func TestIdleNodeWaitsForAnElection(t *testing.T) {
+	isolated := server(503, "", hangs)
+	for _, tc := range []struct {
+		name  string
+		first behavior
+		hurry bool
+		want  string
+	}{
+		{"its server loses the leader", healthy(hangs), false, "a"},
+		{"its server never had one", isolated, false, "b"},
+		{"a registration waits", healthy(hangs), true, "b"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, n := newRelay(t, tc.first, healthy(hangs))
+			idle := InBackground(t.Context())
+			r.Current(idle)
+			n.Store("a", isolated)
+			time.Sleep(2 * recheckInterval)
+			if tc.hurry {
+				r.Hurry()
+			}
+			synctest.Wait()
+			for _, want := range []string{tc.want, "b"} {
+				if got, isReady := r.Current(idle); got != want || isReady != (want == "b") {
+					t.Errorf("%s: the node uses %q, want %q; ready: %v", tc.name, got, want, isReady)
+				}
+				time.Sleep(electionGrace)
+			}
+		})
+	}
 }

@@ -29,7 +29,7 @@ func (h health) String() string {
 }
 
 const (
-	// probeTimeout is how long a server may stay silent after a keep-alive or a probe.
+	// probeTimeout is how long a server may stay silent after a probe.
 	probeTimeout = 2 * time.Second
 	// recheckInterval is the shortest time between two probes of a server.
 	recheckInterval = 200 * time.Millisecond
@@ -50,7 +50,8 @@ type verdict struct {
 	health  health
 	pathErr error       // why requests do not reach a server that responds, or nil
 	peers   []string    // its raft configuration, or nil
-	conn    *connection // on which it pushes its status; nil if it is polled
+	conn    *connection // on which it was asked to push its status; nil if it is polled
+	pushes  bool        // a status has arrived on conn
 }
 
 // A link is all that the relay knows about one server. Requests, views, tokens and the node's readiness read the same one.
@@ -62,11 +63,12 @@ type link struct {
 	watcher *watcher // keeps the verdict current. Invariant: without one, the health is down.
 	dialing *watcher // has not reported yet, and then replaces watcher
 
-	tried     time.Time // when the last attempt to connect started; zero before the first
-	answered  time.Time // when the server last reported its health
-	responded time.Time // when the latest request that it has served was sent
-	grace     time.Time // when electionGrace ends
-	suspect   bool      // a request has failed since the last report
+	tried     time.Time     // when the last attempt to connect started; zero before the first
+	took      time.Duration // the duration of the last attempt that has ended
+	answered  time.Time     // when the server last reported its health
+	responded time.Time     // when the latest request that it has served was sent
+	grace     time.Time     // when electionGrace ends
+	suspect   bool          // a request has failed since the last report
 
 	used    time.Time // when it was last considered for a request
 	waiting int       // slow requests in flight
@@ -211,7 +213,7 @@ func (r *Relay) setLocked(l *link, v verdict) {
 	if l.suspect || v.health != l.health || !slices.Equal(v.peers, l.peers) {
 		r.announceLocked()
 	}
-	if v.health == leaderless && l.health != leaderless {
+	if v.health == leaderless && l.health > leaderless {
 		l.grace = time.Now().Add(jitter(electionGrace))
 	}
 	l.verdict = v

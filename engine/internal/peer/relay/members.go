@@ -150,8 +150,13 @@ func (m *Members) offerCandidates() {
 			candidates = append(candidates, address)
 		}
 	}
+	strangers := map[string]bool{}
+	for _, address := range candidates {
+		strangers[address] = !m.trusted[address]
+	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	r.mu.strangers = strangers
 	if !slices.Equal(candidates, r.mu.candidates) {
 		r.mu.candidates = candidates
 		r.announceLocked()

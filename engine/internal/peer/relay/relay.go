@@ -69,8 +69,9 @@ type Relay struct {
 		dialer  dialer
 		changed chan struct{} // see Changed; nil without a receiver
 		// Members sets these.
-		permanent  bool     // a link stays open without requests
-		candidates []string // other addresses to try while no server is ready
+		permanent  bool            // a link stays open without requests
+		candidates []string        // other addresses to try while no server is ready
+		strangers  map[string]bool // the candidates that are not configured, and do not have the name of a member
 	}
 }
 

@@ -29,8 +29,9 @@ const (
 	// StatusTime is how long a stream of statuses lasts. Together with promptWithin, slowAfter and the wait of Relay.choose, it
 	// stays below the 15 seconds after which a ready client node must be able to write.
 	StatusTime = 9 * time.Second
-	// silentAfter is how long nothing may arrive before a server counts as down.
-	silentAfter = pingAfter + probeTimeout
+	// silentAfter is how long nothing may arrive before a server counts as down. Requests leave a paused server within
+	// 4 seconds, and the rest of that time is for connecting to the next one.
+	silentAfter = 3500 * time.Millisecond
 	// slowAfter is how long a server that sends other bytes may take to respond before it counts as not ready.
 	slowAfter = 3 * time.Second
 	// promptWithin is how soon a small exchange must complete for the failure of a large one to say something about the path.
@@ -80,7 +81,7 @@ func (s *Status) header() http.Header {
 }
 
 // Pushes reports whether a server pushes its status. It then serves views on the same connection too.
-func (r *Relay) Pushes(server string) bool { return r.verdictOf(server).conn != nil }
+func (r *Relay) Pushes(server string) bool { return r.verdictOf(server).pushes }
 
 // A follower turns the statuses of a server, and their absence, into verdicts.
 type follower struct {
@@ -102,6 +103,7 @@ func (w *watcher) follow() error {
 	}
 	f := follower{watcher: w, last: w.snapshot().verdict, prompt: time.Since(start) < promptWithin}
 	f.last.conn = conn
+	f.last.pushes = false
 	for err == nil {
 		next := time.Now().Add(recheckInterval)
 		err = f.receive()
@@ -179,7 +181,7 @@ func (f *follower) accept(s *Status) {
 	if conn == nil {
 		conn = f.last.conn
 	}
-	f.last = verdict{health: s.health(), peers: s.Peers, conn: conn}
+	f.last = verdict{health: s.health(), peers: s.Peers, conn: conn, pushes: true}
 	f.report(f.last)
 }
 

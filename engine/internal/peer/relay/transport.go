@@ -21,8 +21,7 @@ import (
 const (
 	// unusedAfter closes a link that no request has needed, and then its connection.
 	unusedAfter = 3 * time.Second
-	// pingAfter is the silence after which a keep-alive is sent. Together with probeTimeout, it stays below the 4 seconds within
-	// which requests leave a paused server.
+	// pingAfter is the silence after which a keep-alive is sent. The server has the rest of silentAfter to respond.
 	pingAfter = 1900 * time.Millisecond
 	// pingTimeout closes a connection. Its server has long counted as down by then, but may only have been slow.
 	pingTimeout = 13 * time.Second

@@ -31,6 +31,22 @@ type transportRig struct {
 	offers    atomic.Int32 // the status of the response to an offer; with 0 there is none
 	handshake atomic.Int64 // a time.Duration
 	dials     atomic.Int32
+	status    atomic.Pointer[http.HandlerFunc] // serves StatusPath, unless it is nil
+	paused    atomic.Bool                      // nothing arrives from a:1
+}
+
+type pausableConn struct {
+	net.Conn
+	rig *transportRig
+}
+
+// Read implements net.Conn.
+func (c pausableConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	if c.rig.paused.Load() {
+		<-c.rig.t.Context().Done()
+	}
+	return n, err
 }
 
 func withTransport(t *testing.T, offers int32, test func(*testing.T, *transportRig)) {
@@ -45,11 +61,14 @@ func withTransport(t *testing.T, offers int32, test func(*testing.T, *transportR
 			go func() { _ = s.Serve(ln) }()
 			t.Cleanup(func() { _ = s.Close() })
 		}
-		transport := NewTransport(t.Context(), func(context.Context, string) (net.Conn, error) {
+		transport := NewTransport(t.Context(), func(_ context.Context, address string) (net.Conn, error) {
 			rig.dials.Add(1)
 			time.Sleep(time.Duration(rig.handshake.Load()))
 			near, far := net.Pipe()
 			plain.Offer(far, "web")
+			if address == "a:1" {
+				return pausableConn{near, rig}, nil
+			}
 			return near, nil
 		})
 		rig.relay = &Relay{
@@ -68,6 +87,8 @@ func (rig *transportRig) handler(upgraded *peernet.Listener) http.HandlerFunc {
 		switch status := int(rig.offers.Load()); {
 		case r.URL.Path == "/wait", WantsStreams(r) && status == 0:
 			<-r.Context().Done()
+		case r.URL.Path == StatusPath && rig.status.Load() != nil:
+			rig.status.Load().ServeHTTP(w, r)
 		case r.URL.Path == StatusPath:
 			http.NotFound(w, r)
 		case !WantsStreams(r):

@@ -20,7 +20,8 @@ import (
 const (
 	// streamsProtocol is the value of the Upgrade header. An incompatible change needs another one.
 	streamsProtocol = "holdfast-streams/1"
-	// connectTimeout limits the handshake and the upgrade together. An attempt that is abandoned wastes the work of a busy server.
+	// connectTimeout limits the handshake and the upgrade together. Within it, peernet.HandshakeTimeout limits TCP and TLS.
+	// The upgrade may take longer, because abandoning it would waste the handshake of a busy server.
 	connectTimeout = 10 * time.Second
 
 	// StreamWindow is how much of a body may have arrived without being read.

@@ -213,7 +213,7 @@ func (c *Client) run() {
 		if err == nil {
 			c.access.beginAttempt()
 			c.wg.Go(func() { c.joinGossip(seed) })
-			c.wg.Go(func() { c.access.follow(relay.InBackground(c.ctx)) })
+			c.wg.Go(func() { c.access.follow(c.ctx) })
 			c.servers.Run(c.ctx)
 			return
 		}

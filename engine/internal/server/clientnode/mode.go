@@ -187,9 +187,11 @@ func (a *tokenCache) assumeOffLocked() {
 
 // follow consults the servers in the background until the mode is confirmed, and again after a check has failed until they
 // resolve tokens again. Meanwhile requests use the cache without waiting for them.
+//
+// Requests do wait for the first attempt. It is urgent, because a server without a leader may not know that ACLs are enabled.
 func (a *tokenCache) follow(ctx context.Context) {
-	for {
-		attempt, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
+	for parent := ctx; ; parent = relay.InBackground(ctx) {
+		attempt, cancel := context.WithTimeout(parent, peernet.HandshakeTimeout)
 		_, err := a.resolve(attempt, "", nil, a.ask)
 		cancel()
 		resolves, closed := err == nil || errors.Is(err, acl.ErrUnknown), errors.Is(err, contract.ErrSetupPending)

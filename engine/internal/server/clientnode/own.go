@@ -13,7 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 )
 
-// ownRequests marks requests that the node makes for itself.
+// ownRequests marks requests that the node makes for itself. They are sent in the background. An application that waits for a
+// registration makes them urgent through Relay.Hurry, including a comparison that is already in progress.
 type ownRequests struct {
 	relay       *relay.Relay
 	enforcement atomic.Value // the acl.Enforcement of the last successful response

@@ -148,6 +148,9 @@ func (a *Agent) await(ctx context.Context, ch *change) error {
 		case stuck && saved:
 			return ErrUnconfirmed
 		}
+		if !synced && a.cfg.Hurry != nil {
+			a.cfg.Hurry()
+		}
 		select {
 		case <-progress:
 		case <-tick.C:
