@@ -171,7 +171,7 @@ func (s *succession) refuse(p process) error {
 func (s *succession) describeRefusal() string {
 	at := s.refusedAt.UTC().Format(time.RFC3339)
 	if s.duplicate.Address == s.current.Address {
-		return fmt.Sprintf("both announce %s, and the one that was refused at %s has exited with that error", s.current.Address, at)
+		return fmt.Sprintf("both announce %s, and the one that was refused at %s exits at its next handshake", s.current.Address, at)
 	}
 	return fmt.Sprintf("the one at %s was refused at %s, and the current one is at %s", s.duplicate.Address, at, s.current.Address)
 }
