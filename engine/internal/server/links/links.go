@@ -12,6 +12,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/publisher"
@@ -36,6 +38,11 @@ type Config struct {
 // maxStreams limits the streams of one kind, because their headers and unread bodies are not charged. A node needs one, and
 // the others allow for connections that have failed without being closed.
 const maxStreams = 8
+
+var tooManyStreams = &budget.Refusal{
+	Limit: budget.Memory, Severity: budget.Policy, Why: "a client node has opened too many streams for its views or the server's status",
+	Next: "Check its network, and that no other node has its name",
+}
 
 type streamKind struct{ node, path string }
 
@@ -76,7 +83,7 @@ func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	streams := h.count(kind, 1)
 	defer h.count(kind, -1)
 	if streams > maxStreams {
-		http.Error(w, "this node has too many streams", http.StatusTooManyRequests)
+		h.node.Admission.Ledger().Record(admission.ConnOf(r.Context()).Peer, tooManyStreams).Respond(w)
 		return
 	}
 	serve(w, r)

@@ -11,6 +11,8 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 )
 
@@ -61,9 +63,10 @@ func TestRefusedStatusStreams(t *testing.T) {
 		{http.MethodGet, 0, maxStreams, http.StatusTooManyRequests},
 	} {
 		kind := streamKind{path: relay.StatusPath}
-		h := &handler{}
+		h := &handler{node: &wiring.Config{}}
 		h.mu.streams = map[streamKind]int{kind: tc.open}
-		r := httptest.NewRequest(tc.method, relay.StatusPath, http.NoBody)
+		ctx := admission.WithConn(t.Context(), new(admission.Conn))
+		r := httptest.NewRequestWithContext(ctx, tc.method, relay.StatusPath, http.NoBody)
 		r.ProtoMajor = 2
 		r.ContentLength = tc.length
 		w := httptest.NewRecorder()
