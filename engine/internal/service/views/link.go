@@ -102,7 +102,8 @@ type link struct {
 
 func (l *link) run(ctx context.Context) (err error) {
 	s := l.store
-	if l.server, _ = s.choose(ctx); l.server == "" {
+	l.server, _ = s.choose(ctx)
+	if l.server == "" {
 		return errNoServer
 	}
 	if l.conn, err = s.cfg.Servers.Dial(ctx, l.server); err != nil {
