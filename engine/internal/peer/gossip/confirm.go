@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"math/rand/v2"
 	"net"
 	"slices"
 	"strconv"
@@ -38,14 +39,18 @@ type Statement struct {
 	Status  Status            `json:"status"`
 	// EventFloor is the number of the last signed event that is too old to be delivered.
 	EventFloor uint64 `json:"event_floor,omitempty"`
+	// FleetKey is a secret of a server (fleetkey.go).
+	FleetKey []byte `json:"fleet_key,omitempty"`
 
+	// Holds is the result of Recheck for the connection. FleetKey requires it.
+	Holds func() bool `json:"-"`
 	// KeyID and Server are from the node's certificate.
 	KeyID  string `json:"-"`
 	Server bool   `json:"-"`
 }
 
-// Statement returns this node's statement. It fails until gossip has started.
-func (p *Pool) Statement() (Statement, error) {
+// statement returns this node's statement. It fails until gossip has started.
+func (p *Pool) statement() (Statement, error) {
 	t := p.transport.Load()
 	if t == nil {
 		return Statement{}, ErrNotReady
@@ -71,6 +76,10 @@ const (
 	maxInquiries = 32
 	// maxBackoff is the longest delay between two inquiries about an unresponsive member, in probe intervals.
 	maxBackoff = 32
+	// A change of a server makes every client node ask it. They spread that over one probe interval per inquiriesPerProbe members,
+	// up to maxSpread intervals, which is well below eventLifetime.
+	inquiriesPerProbe = 100
+	maxSpread         = 15
 )
 
 // A witness decides which claims of gossip become members. It does no I/O.
@@ -79,6 +88,7 @@ type witness struct {
 	self  string
 	probe time.Duration
 
+	members int // that gossip knows
 	records map[string]*record
 	running map[bool]int // inquiries in progress, by inquiry.failure
 }
@@ -99,8 +109,9 @@ type record struct {
 // An inquiry asks a node about a claim, and then holds the result.
 type inquiry struct {
 	claim   Member
-	known   string // where the node is asked first, or empty
-	failure bool   // the claim would fail or remove a confirmed node
+	known   string        // where the node is asked first, or empty
+	failure bool          // the claim would fail or remove a confirmed node
+	delay   time.Duration // before the node is asked
 
 	address   string // where it responded
 	statement Statement
@@ -117,6 +128,7 @@ func sameClaim(a, b *Member) bool {
 
 // merge records the claims, and returns the members to publish.
 func (w *witness) merge(claims []Member) []Member {
+	w.members = len(claims)
 	members, claimed := make([]Member, 0, len(claims)), make(map[string]bool, len(claims))
 	for i := range claims {
 		c := &claims[i]
@@ -191,7 +203,7 @@ func (w *witness) due(now time.Time, saved func(name string) string) (all []*inq
 		if settled && !r.stale || r.asking || now.Before(r.next) || w.running[failure] >= limits[failure] {
 			continue
 		}
-		q := &inquiry{claim: r.claim, failure: failure}
+		q := &inquiry{claim: r.claim, failure: failure, delay: w.delay(r)}
 		switch {
 		case !r.confirmed:
 			q.known = saved(name)
@@ -203,6 +215,15 @@ func (w *witness) due(now time.Time, saved func(name string) string) (all []*inq
 		all = append(all, q)
 	}
 	return all
+}
+
+// delay returns how long an inquiry waits, so that a large fleet does not ask a server at the same time.
+func (w *witness) delay(r *record) time.Duration {
+	if !w.trust.ServersOnly || !r.confirmed {
+		return 0
+	}
+	spread := min(w.members/inquiriesPerProbe, maxSpread)
+	return rand.N(time.Duration(spread)*w.probe + 1)
 }
 
 var errNoAddress = errors.New("the node is not at that address")
@@ -304,6 +325,9 @@ func (p *Pool) inquire(ctx context.Context) {
 	}
 	for _, q := range p.witness.due(time.Now(), p.savedAddress) {
 		p.wg.Go(func() {
+			if !p.pause(q.delay) {
+				return
+			}
 			q.run(ctx, p.cfg.Trust)
 			select {
 			case p.inquiries <- q:

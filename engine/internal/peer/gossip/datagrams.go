@@ -28,16 +28,22 @@ const (
 	maxChannels = 1 << 15
 )
 
-// datagrams carries packets over UDP, with keys that were exchanged on connections. A packet without a receipt is repeated on
-// a connection, which covers a firewall, a lost fragment and a restarted node alike. It is safe for concurrent use.
+// datagrams carries packets over UDP, with keys that were exchanged on connections or derived. A packet without a receipt is
+// repeated on a connection, which covers a firewall, a lost fragment and a restarted node alike. It is safe for concurrent use.
 type datagrams struct {
 	socket  net.PacketConn
 	recheck Recheck
+	// salt is this node's, and saltOf returns another's. Both are empty for a node that accepts no derived grants.
+	salt   string
+	saltOf func(node string) string
 
 	mu struct {
 		sync.Mutex
 		byPeer map[direction]*channel
 		byID   map[grantID]*channel // Invariant: it has the same channels
+
+		fleetKeys  []*fleetKey
+		hasReceipt bool // from any node
 	}
 }
 
@@ -53,6 +59,7 @@ type channel struct {
 	grant   grant
 	trusted func() bool
 	to      netip.AddrPort // if it is outgoing
+	salt    string         // of the receiver when it was opened, if it is outgoing
 	opened  time.Time
 
 	last    uint64                 // the highest number of a datagram
@@ -69,7 +76,7 @@ func newDatagrams(socket net.PacketConn, recheck Recheck) *datagrams {
 	if socket == nil {
 		return nil
 	}
-	d := &datagrams{socket: socket, recheck: recheck}
+	d := &datagrams{socket: socket, recheck: recheck, saltOf: func(string) string { return "" }}
 	d.mu.byPeer = map[direction]*channel{}
 	d.mu.byID = map[grantID]*channel{}
 	return d
@@ -79,6 +86,10 @@ func newDatagrams(socket net.PacketConn, recheck Recheck) *datagrams {
 func (d *datagrams) add(c *channel) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	return d.addLocked(c)
+}
+
+func (d *datagrams) addLocked(c *channel) bool {
 	if d.mu.byID[c.grant.id()] != nil {
 		return false
 	}
@@ -129,6 +140,7 @@ func (d *datagrams) await(conn net.Conn, to memberlist.Address) {
 		return
 	}
 	c := &channel{direction: direction{to.Name, true}, grant: g, trusted: d.recheck(conn, to.Name), to: address, opened: time.Now(), last: 1}
+	c.salt = d.saltOf(to.Name)
 	if d.add(c) {
 		d.write(g.seal(kindPacket, 1, nil), net.UDPAddrFromAddrPort(address))
 	}
@@ -140,8 +152,8 @@ func (d *datagrams) send(to memberlist.Address, packet []byte, lost func()) bool
 	address, _ := netip.ParseAddrPort(to.Addr) // no channel has an invalid one
 	large := len(packet) > maxUnfragmented
 	d.mu.Lock()
-	c := d.mu.byPeer[direction{to.Name, true}]
-	if c == nil || c.to != address || !c.carries(large) || !c.trusted() {
+	c := d.outgoingLocked(to.Name, address)
+	if c == nil || !c.carries(large) {
 		d.mu.Unlock()
 		return false
 	}
@@ -202,7 +214,7 @@ func (d *datagrams) receive(datagram []byte) (packet, receipt []byte) {
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	c := d.mu.byID[h.id]
+	c := d.channelOfLocked(h.id, datagram)
 	if c == nil {
 		return nil, nil
 	}
@@ -210,6 +222,7 @@ func (d *datagrams) receive(datagram []byte) (packet, receipt []byte) {
 	switch {
 	case !ok:
 	case c.outgoing && h.kind == kindReceipt:
+		d.mu.hasReceipt = true
 		c.confirm(h.number)
 	case !c.outgoing && h.kind == kindPacket && c.isNew(h.number) && c.trusted():
 		c.markSeen(h.number)

@@ -20,7 +20,8 @@
 // packets to that address are dropped briefly, so that a dead node costs little.
 //
 // Probes and broadcasts go to random members, so a large pool would rarely use a connection twice. The first packet connection
-// to a node therefore yields a key (grant.go), and later packets are encrypted datagrams if those arrive (datagrams.go).
+// to a node therefore yields a key (grant.go), and later packets are encrypted datagrams if those arrive (datagrams.go). Two client
+// nodes need no such connection, because they derive that key from one that the servers distribute (fleetkey.go, derive.go).
 //
 // # Trust
 //

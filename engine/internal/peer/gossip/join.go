@@ -67,7 +67,7 @@ func (p *Pool) reachable(ctx context.Context, seeds []Seed) []Seed {
 	return slices.DeleteFunc(found, func(s Seed) bool { return s == Seed{} })
 }
 
-// seeds returns the nodes to contact. The addresses of the saved members are included only while no other member is alive.
+// seeds returns the nodes to contact. Some addresses of the saved members are included only while no other member is alive.
 // Any node of the cluster is accepted there, because the members may have swapped them.
 func (p *Pool) seeds(ctx context.Context, remembered []Seed) []Seed {
 	var seeds []Seed
@@ -75,7 +75,7 @@ func (p *Pool) seeds(ctx context.Context, remembered []Seed) []Seed {
 		seeds = slices.Clone(p.cfg.Seeds(ctx))
 	}
 	if !slices.ContainsFunc(p.Members(), func(m Member) bool { return m.Name != p.cfg.Node && m.Status == Alive }) {
-		for _, s := range remembered {
+		for _, s := range sample(slices.Clone(remembered), maxAwaited) {
 			seeds = append(seeds, Seed{Address: s.Address})
 		}
 	}

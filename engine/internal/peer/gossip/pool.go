@@ -9,7 +9,6 @@ import (
 	"errors"
 	"iter"
 	"log"
-	"maps"
 	"net"
 	"reflect"
 	"slices"
@@ -37,7 +36,7 @@ type Config struct {
 	// Socket, unless it is nil, receives the datagrams for Address, and requires Recheck. The pool closes it.
 	Socket  net.PacketConn
 	Recheck Recheck
-	// Trust is nil without TLS. All claims and events are then believed.
+	// Trust requires Recheck. It is nil without TLS, and all claims and events are then believed.
 	Trust *Trust
 	// Key encrypts gossip in addition to TLS. It has 16, 24 or 32 bytes, and is the same on all members.
 	Key []byte
@@ -126,7 +125,11 @@ type Pool struct {
 	reconfirm atomic.Bool   // from Reconfirm to listen
 	signer    *signer
 	verifier  verifier // for listen only
-	announced bool     // the signer's key is among the gossiped tags; for run, and then for listen
+	issuer    *issuer  // nil except on a server with Config.Trust
+	salt      string   // empty except on a client node with Config.Trust and Config.Socket
+
+	announced  map[string]string // the gossiped tags; for run, and then for listen
+	announcing atomic.Bool       // serf does not allow concurrent changes of them
 
 	invite   func(address string) bool // may be nil
 	external externalCoordinates
@@ -147,6 +150,12 @@ func Start(cfg Config) *Pool {
 	p.events.changed, p.signer = make(chan struct{}), newSigner()
 	if cfg.Trust != nil {
 		p.witness, p.inquiries = newWitness(&cfg), make(chan *inquiry)
+		if !cfg.Trust.ServersOnly {
+			p.issuer = new(issuer)
+			p.issuer.review(p.started)
+		} else if cfg.Socket != nil {
+			p.salt = randomName()
+		}
 	}
 	p.memberSet.Store(&memberSet{[]Member{{Name: cfg.Node, Address: cfg.Address, Tags: cfg.Tags, Status: Alive}}, make(chan struct{})})
 	p.wg.Go(p.run)
@@ -235,7 +244,12 @@ func (p *Pool) create() bool {
 		}
 		p.keysErr.Store(nil)
 	}
-	t := newTransport(p.cfg.Dial, newDatagrams(p.cfg.Socket, p.cfg.Recheck), ip, port)
+	udp := newDatagrams(p.cfg.Socket, p.cfg.Recheck)
+	if p.salt != "" {
+		udp.salt = p.salt
+		udp.saltOf = p.saltOf
+	}
+	t := newTransport(p.cfg.Dial, udp, ip, port)
 	s, err := serf.Create(p.serfConfig(t))
 	if err != nil {
 		p.log.Error("could not start gossip", "error", err)
@@ -271,7 +285,7 @@ func (p *Pool) serfConfig(t *transport) *serf.Config {
 
 	c := serf.DefaultConfig()
 	c.NodeName, c.Tags, c.MemberlistConfig, c.Logger, c.LogOutput = p.cfg.Node, p.tags(), m, logger, nil
-	p.announced = c.Tags[signerTag] != ""
+	p.announced = c.Tags
 	c.EventCh = p.serfEvents
 	c.EnableNameConflictResolution = false // it would shut down serf on the node that loses the vote
 	c.ReconnectInterval, c.ReapInterval = 10*probe, 15*probe
@@ -284,19 +298,6 @@ func (p *Pool) serfConfig(t *transport) *serf.Config {
 		m.Keyring, m.SecretKey, c.KeyringFile = p.keys.ring, nil, p.keys.pendingPath()
 	}
 	return c
-}
-
-// tags returns a new map with this node's tags.
-func (p *Pool) tags() map[string]string {
-	tags := map[string]string{}
-	maps.Copy(tags, p.cfg.Tags)
-	if host, _, _ := net.SplitHostPort(p.cfg.Address); net.ParseIP(host) == nil {
-		tags[addressTag] = p.cfg.Address
-	}
-	if p.signs() {
-		tags[signerTag] = p.signer.tag()
-	}
-	return tags
 }
 
 // membersPerPoll is how many members are copied from serf per probe interval while none changes. A larger pool is polled
@@ -318,9 +319,10 @@ func (p *Pool) listen(ctx context.Context) {
 	var earliest time.Time // of the next update
 	update := func() {
 		p.refreshMemberSet()
+		p.reviewFleetKeys()
 		p.inquire(ctx)
 		p.releaseEvents()
-		p.announceSigner()
+		p.announceTags()
 		p.expireReaped()
 		poll, gap := refreshIntervals(len(p.Members()), p.cfg.Probe)
 		earliest = time.Now().Add(gap)

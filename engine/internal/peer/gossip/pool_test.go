@@ -31,6 +31,9 @@ type lan struct {
 	firewall   atomic.Bool            // datagrams are lost
 	distrust   atomic.Bool            // past handshakes no longer hold
 	handshakes atomic.Int32           // of packet connections
+
+	secured bool     // the nodes have Config.Trust
+	revoked sync.Map // has the names of the nodes that servers refuse
 }
 
 func onLAN(t *testing.T, test func(*testing.T, *lan)) {
@@ -46,7 +49,10 @@ func addressOf(name string) string { return fmt.Sprintf("127.0.0.%d:8300", name[
 func (l *lan) start(name, role string) *Pool {
 	p := Start(Config{
 		Node: name, Address: addressOf(name), Tags: map[string]string{"role": role}, Dir: l.dir + "/" + name, Key: l.key,
-		Socket: l.listen(name), Recheck: func(net.Conn, string) func() bool { return func() bool { return !l.distrust.Load() } },
+		Socket: l.listen(name), Trust: l.trust(name, role),
+		Recheck: func(_ net.Conn, node string) func() bool {
+			return func() bool { return !l.distrust.Load() && !l.isRevoked(node, "") }
+		},
 		Seeds: func(context.Context) []Seed { return []Seed{{"a", addressOf("a")}, {"b", addressOf("b")}} },
 		Dial: func(_ context.Context, _, address string) (net.Conn, error) {
 			time.Sleep(time.Duration(l.nextDial.Swap(0)))

@@ -231,16 +231,3 @@ func (p *Pool) deliver(u *serf.UserEvent) {
 	p.events.add(u, &p.cfg)
 	p.external.receive(u)
 }
-
-// announceSigner gossips this node's key once it signs, which makes the other nodes ask for its statement.
-func (p *Pool) announceSigner() {
-	if !p.signs() || p.left.Load() || p.announced {
-		return
-	}
-	p.announced = true
-	go func() { // not awaited: serf bounds the wait for the broadcast, which Close does not interrupt
-		if err := p.serf.Load().SetTags(p.tags()); err != nil {
-			p.log.Debug("the key for events is not broadcast yet", "error", err)
-		}
-	}()
-}

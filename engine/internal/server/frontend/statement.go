@@ -29,10 +29,10 @@ func (f *Frontend) trust(role Role, signs func() bool) *gossip.Trust {
 
 // serveStatements responds to askStatement.
 func (f *Frontend) serveStatements(pool *gossip.Pool) {
-	f.mux.Handle(statementRoute, f.opts.Node, func(conn net.Conn, _ string) {
+	f.mux.Handle(statementRoute, f.opts.Node, func(conn net.Conn, from string) {
 		go func() { // bounded by the deadline
 			defer func() { _ = conn.Close() }()
-			if s, err := pool.Statement(); err == nil && conn.SetDeadline(time.Now().Add(peernet.HandshakeTimeout)) == nil {
+			if s, err := pool.StatementFor(conn, from); err == nil && conn.SetDeadline(time.Now().Add(peernet.HandshakeTimeout)) == nil {
 				_ = peernet.WriteMessage(conn, s) // the caller asks again
 			}
 		}()
@@ -60,5 +60,9 @@ func (f *Frontend) askStatement(ctx context.Context, name, address string) (s go
 	}
 	c, _ := peernet.CredentialOf(conn)
 	s.KeyID, s.Server = c.KeyID, c.Server
+	s.Holds = f.mux.Recheck(conn, name)
+	if !s.Holds() { // asking again would not help
+		s.FleetKey = nil
+	}
 	return s, err
 }
