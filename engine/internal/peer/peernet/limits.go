@@ -51,25 +51,53 @@ func addressesOf(servers []contract.Server) map[budget.Client]bool {
 	return clients
 }
 
-// The handshakes of an address take no turns for trustedFor after a node has authenticated from it. A client node of 0.3.0
-// needs a connection for each request that it relays, so one of its clients could otherwise delay all others.
+// The handshakes of servers take no turns, so that a reconnecting fleet cannot delay an election. Nor do those of a client node
+// of 0.3.0 while it is busy: it needs a connection for each request that it relays, so one of its clients could delay all others.
 const (
+	// trustedFor is how long an address stays exempt after such a handshake.
 	trustedFor = time.Minute
-	maxTrusted = 1 << 16
+	// A node that relays over more than busyConnections new connections within busyWithin counts as busy. No dialer is that fast.
+	busyConnections = 8
+	busyWithin      = time.Second
+	maxCallers      = 1 << 16
 )
 
-// mayBeNode reports whether an address is that of a server, or of a node that has authenticated recently.
-func (m *Mux) mayBeNode(c budget.Client) bool {
-	m.mu.Lock()
-	defer m.mu.Unlock()
-	return m.mu.addresses[c] || time.Since(m.mu.trusted[c]) < trustedFor
+// A caller is an address at which a node has authenticated.
+type caller struct {
+	trusted time.Time // when it last counted as a server or as busy
+	since   time.Time
+	relayed int // connections since then
 }
 
-func (m *Mux) trustLocked(conn net.Conn) {
-	if m.mu.trusted == nil || len(m.mu.trusted) >= maxTrusted {
-		m.mu.trusted = map[budget.Client]time.Time{}
+// skipsQueue reports whether the handshakes of an address take no turns.
+func (m *Mux) skipsQueue(c budget.Client) bool {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return m.mu.addresses[c] || time.Since(m.mu.callers[c].trusted) < trustedFor
+}
+
+// recordCaller records a completed handshake. Only that reveals the address of a server that is listed by its host name.
+func (m *Mux) recordCaller(conn net.Conn, p *preamble) {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	server := m.mu.nodes[p.from]
+	if !server && p.kind != KindAPI {
+		return
 	}
-	m.mu.trusted[budget.Remote(conn.RemoteAddr().String())] = time.Now()
+	if m.mu.callers == nil || len(m.mu.callers) >= maxCallers {
+		m.mu.callers = map[budget.Client]caller{}
+	}
+	address := budget.Remote(conn.RemoteAddr().String())
+	c := m.mu.callers[address]
+	if time.Since(c.since) >= busyWithin {
+		c.since = time.Now()
+		c.relayed = 0
+	}
+	c.relayed++
+	if server || c.relayed > busyConnections {
+		c.trusted = time.Now()
+	}
+	m.mu.callers[address] = c
 }
 
 func newGossipPool(o *Options) *portlimit.Pool {

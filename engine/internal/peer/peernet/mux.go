@@ -79,6 +79,9 @@ type Mux struct {
 
 	ctx    context.Context // of paths and tunnels
 	cancel context.CancelFunc
+	// servesAPI is canceled once KindAPI has a handler, or with ctx.
+	servesAPI     context.Context
+	markServesAPI context.CancelFunc
 
 	mu struct {
 		sync.Mutex
@@ -89,9 +92,9 @@ type Mux struct {
 		logged    map[string]time.Time  // when a refusal was last logged, by its reason
 		nodes     map[string]bool       // names of the expected servers
 		servers   []contract.Server
-		addresses map[budget.Client]bool      // of the servers; replaced, and never changed
-		trusted   map[budget.Client]time.Time // when a node last authenticated from an address
-		paths     map[Peer]*path              // to the other servers, by name and address; nil before WatchPaths
+		addresses map[budget.Client]bool // of the servers; replaced, and never changed
+		callers   map[budget.Client]caller
+		paths     map[Peer]*path // to the other servers, by name and address; nil before WatchPaths
 		serving   bool
 		paused    chan struct{} // set by Pause, and closed and cleared by Serve
 		closed    bool
@@ -121,7 +124,7 @@ type Options struct {
 	Logger    hclog.Logger
 	// Ledger is charged for handshakes and for the gossip of client nodes. It may be nil.
 	Ledger *budget.Ledger
-	// Gate is where the TLS handshakes of addresses other than those of nodes take turns. It may be nil.
+	// Gate is where the TLS handshakes of addresses other than those of servers take turns. It may be nil.
 	Gate *cpugate.Gate
 	// Descriptors is the process's limit of open files, or 0 if it has none.
 	Descriptors int
@@ -144,6 +147,7 @@ func NewMux(o Options) *Mux {
 		m.timeOfDay = time.Now
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
+	m.servesAPI, m.markServesAPI = context.WithCancel(m.ctx)
 	m.mu.clusterID = o.ClusterID
 	m.SetServers(o.Servers)
 	m.mu.routes = make(map[Route]handler)
@@ -185,6 +189,9 @@ func (m *Mux) Handle(r Route, id string, fn func(conn net.Conn, from string)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	m.mu.routes[r] = handler{id, fn}
+	if r.Kind == KindAPI {
+		m.markServesAPI()
+	}
 }
 
 // Listen opens the server port, with TLS if it is configured. Each call before Serve adds an address.
@@ -194,7 +201,7 @@ func (m *Mux) Listen(address string) error {
 		return err
 	}
 	if m.security != nil {
-		ln = tlsgate.Listen(ln, tlsgate.Options{Gate: m.gate, Ledger: m.ledger, Timeout: HandshakeTimeout, Exempt: m.mayBeNode})
+		ln = tlsgate.Listen(ln, tlsgate.Options{Gate: m.gate, Ledger: m.ledger, Timeout: HandshakeTimeout, Exempt: m.skipsQueue})
 	}
 	ln = m.handshakes.Listen(ln)
 	if m.security != nil {
@@ -297,9 +304,6 @@ func (m *Mux) accept(conn net.Conn) {
 
 	m.mu.Lock()
 	delete(m.mu.conns, conn)
-	if err == nil {
-		m.trustLocked(conn)
-	}
 	closed := m.mu.closed
 	shouldLog := err != nil && !errors.Is(err, io.EOF) && !closed && m.shouldLogLocked(err.Error())
 	m.mu.Unlock()
@@ -341,6 +345,9 @@ func (m *Mux) handshake(conn net.Conn) (fn func(net.Conn, string), from string, 
 		err = m.authenticate(conn, &p)
 	}
 	if err == nil {
+		err = m.awaitAPI(conn, &p)
+	}
+	if err == nil {
 		fn, err = m.admit(&p)
 	} else if !errors.Is(err, errHandshake) && !errors.Is(err, ErrImpostor) {
 		return nil, "", err
@@ -365,6 +372,7 @@ func (m *Mux) handshake(conn net.Conn) (fn func(net.Conn, string), from string, 
 	if err != nil {
 		return nil, "", err
 	}
+	m.recordCaller(conn, &p)
 	return m.charged(&p, fn), p.from, conn.SetDeadline(time.Time{})
 }
 

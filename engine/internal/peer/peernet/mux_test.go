@@ -4,6 +4,7 @@
 package peernet
 
 import (
+	"errors"
 	"io"
 	"net"
 	"testing"
@@ -165,23 +166,58 @@ func TestOnlyGossipOfClientNodesStaysCharged(t *testing.T) {
 	})
 }
 
-func TestOnlyAddressesOfNodesAreNotPaced(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		p := newSmallPort(t, nil)
-		const node, refused Addr = "192.0.2.1:1", "192.0.2.2:1"
-		for from, kind := range map[Addr]Kind{node: KindGossip, refused: KindAPI} { // no handler serves the API
-			near, far := net.Pipe()
-			p.ln.Offer(remoteConn{far, from}, "")
-			if err := introduceAs("web", near, kind); (err == nil) != (from == node) {
-				t.Fatalf("the handshake from %s: %v", from, err)
+func TestWhoSkipsTheQueue(t *testing.T) {
+	for name, tc := range map[string]struct {
+		node  string
+		kind  Kind
+		every time.Duration
+		want  bool
+	}{
+		"a server":                   {"b", KindRaft, time.Second, true},
+		"a refused caller":           {"b", KindRefill, 0, false},
+		"a client node that gossips": {"web", KindGossip, 0, false},
+		"one that reconnects":        {"web", KindAPI, 200 * time.Millisecond, false},
+		"one without streams":        {"web", KindAPI, 0, true},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newSmallPort(t, nil)
+			for _, kind := range []Kind{KindAPI, KindGossip} {
+				p.mux.Handle(Route{Kind: kind}, "a", func(conn net.Conn, _ string) {
+					time.AfterFunc(time.Millisecond, func() { _ = conn.Close() })
+				})
 			}
-		}
-		exempt := func(a Addr) bool { return p.mux.mayBeNode(budget.Remote(string(a))) }
-		if synctest.Wait(); !exempt(node) || exempt(refused) {
-			t.Errorf("the node is exempt: %t, and the refused caller: %t", exempt(node), exempt(refused))
-		}
-		if time.Sleep(trustedFor); exempt(node) {
-			t.Error("the address stays exempt without another handshake")
-		}
-	})
+			const from Addr = "192.0.2.1:1"
+			for range 2 * busyConnections {
+				near, far := net.Pipe()
+				p.ln.Offer(remoteConn{far, from}, "")
+				if err := introduceAs(tc.node, near, tc.kind); (err != nil) != (tc.kind == KindRefill) {
+					t.Fatalf("%s: the handshake returns %v", name, err)
+				}
+				time.Sleep(tc.every)
+			}
+			synctest.Wait()
+			address := budget.Remote(string(from))
+			if got := p.mux.skipsQueue(address); got != tc.want {
+				t.Errorf("%s: got %t", name, got)
+			}
+			time.Sleep(trustedFor)
+			if p.mux.skipsQueue(address) {
+				t.Errorf("%s: the address stays exempt without another handshake", name)
+			}
+		})
+	}
+}
+
+func TestClientNodeWaitsForAStartingServer(t *testing.T) {
+	for start, want := range map[time.Duration]error{2 * time.Second: nil, time.Minute: ErrRejected} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newSmallPort(t, nil)
+			p.mux.SetServers(nil)
+			p.mux.WatchPaths()
+			time.AfterFunc(start, func() { p.mux.Handle(Route{Kind: KindAPI}, "a", func(net.Conn, string) {}) })
+			if err := introduceAs("web", p.connect(), KindAPI); !errors.Is(err, want) {
+				t.Errorf("the start takes %v: got %v, want %v", start, err, want)
+			}
+		})
+	}
 }
