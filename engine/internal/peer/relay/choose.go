@@ -40,7 +40,29 @@ func (r *Relay) Reach(ctx context.Context) (responds, hasLeader bool) {
 }
 
 // Hurry looks for a ready server as an urgent request would, but does not block. Requests in the background then use it too.
-func (r *Relay) Hurry() { r.pick(nil, true) }
+// It reports whether the search is incomplete: a silent server has held back another, which has not failed since a time.
+func (r *Relay) Hurry(since time.Time) (searching bool) {
+	if _, h, _ := r.pick(nil, true); h == ready {
+		return true // until Members.Ready agrees
+	}
+	servers := r.Servers()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	var silent, untested bool
+	for _, server := range servers {
+		l := r.linkLocked(server)
+		switch {
+		case l.health != down:
+		case l.dialing == nil:
+			untested = untested || l.tried.Before(since)
+		case time.Since(l.tried) < dialPatience:
+			untested = true
+		default:
+			silent = true
+		}
+	}
+	return silent && untested
+}
 
 // choose is pick, but waits for a pending attempt, for at most probeTimeout.
 func (r *Relay) choose(ctx context.Context, excluded []string) (string, health) {

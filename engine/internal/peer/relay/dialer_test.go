@@ -119,7 +119,7 @@ func TestSilentAddressesHideNoServer(t *testing.T) {
 			})
 			const step = 50 * time.Millisecond
 			for start := time.Now(); time.Since(start) < time.Minute; time.Sleep(step) {
-				r.Hurry()
+				r.Hurry(start)
 				if blind := time.Since(*attempt.Load()); time.Since(start) > 10*time.Second && blind > within+3*step {
 					t.Fatalf("with %d strangers, b was not tried for %v", strangers, blind)
 				}
@@ -147,7 +147,7 @@ func TestIdleNodeWaitsForAnElection(t *testing.T) {
 			n.Store("a", isolated)
 			time.Sleep(2 * recheckInterval)
 			if tc.hurry {
-				r.Hurry()
+				r.Hurry(time.Now())
 			}
 			synctest.Wait()
 			for _, want := range []string{tc.want, "b"} {
@@ -155,6 +155,30 @@ func TestIdleNodeWaitsForAnElection(t *testing.T) {
 					t.Errorf("%s: the node uses %q, want %q; ready: %v", tc.name, got, want, isReady)
 				}
 				time.Sleep(electionGrace)
+			}
+		})
+	}
+}
+
+// A registration gives up after a second, unless Hurry reports that it is still searching.
+func TestHurrySearchesPastASilentServer(t *testing.T) {
+	good := healthy(hangs)
+	for name, tc := range map[string]struct {
+		a, b      behavior
+		searching bool
+	}{
+		"the second server works": {hangs, good, true},
+		"both are silent":         {hangs, hangs, true},
+		"both refuse":             {refuses, refuses, false},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			r, _ := newRelay(t, tc.a, tc.b)
+			start := time.Now()
+			for ; time.Since(start) < dialPatience; time.Sleep(dialPatience / 10) {
+				r.Hurry(start)
+			}
+			if got := r.Hurry(start); got != tc.searching {
+				t.Errorf("%s: got %t", name, got)
 			}
 		})
 	}

@@ -52,8 +52,9 @@ type Config struct {
 	// HasLeader reports whether this node can reach a leader. It must not block. If it is nil, any failure of Catalog
 	// counts as having no leader.
 	HasLeader func() bool
-	// Hurry, if set, is called repeatedly while a caller waits for its change to reach the catalog. It must not block.
-	Hurry func()
+	// Hurry, if set, is called repeatedly while a caller waits for its change to reach the catalog. It must not block, and reports
+	// whether it may yet find a leader. since is the start of the wait.
+	Hurry func(since time.Time) (searching bool)
 	// Generation, if set, returns a number that changes when the node's catalog entry is replaced, as by a restore. One goroutine
 	// polls it, and it may block until there is a change.
 	Generation func(context.Context) (uint64, error)

@@ -14,6 +14,8 @@ const (
 	// leaderWait is how long a change waits for the catalog while no leader is known. It is not zero, because a node
 	// learns of a new leader with some delay.
 	leaderWait = time.Second
+	// searchWait applies instead while silent servers delay the search for a leader. It allows for two of them.
+	searchWait = 3 * time.Second
 	// syncWait is how long a change waits for disks that complete no write, and for a catalog that completes none although a
 	// leader is known. It waits behind other changes for as long as those make progress.
 	syncWait = 8 * time.Second
@@ -135,7 +137,11 @@ func (a *Agent) await(ctx context.Context, ch *change) error {
 		stuck := !synced && a.stuckLocked(ch, start)
 		failure, progress := a.mu.failure, a.mu.progress
 		a.mu.Unlock()
-		offline := !leader && waited >= leaderWait || a.cfg.HasLeader == nil && failure != nil
+		patience := leaderWait
+		if !synced && a.cfg.Hurry != nil && a.cfg.Hurry(start) {
+			patience = searchWait
+		}
+		offline := !leader && waited >= patience || a.cfg.HasLeader == nil && failure != nil
 		switch {
 		case rejection != nil:
 			return rejection
@@ -147,9 +153,6 @@ func (a *Agent) await(ctx context.Context, ch *change) error {
 			return ErrUnsaved
 		case stuck && saved:
 			return ErrUnconfirmed
-		}
-		if !synced && a.cfg.Hurry != nil {
-			a.cfg.Hurry()
 		}
 		select {
 		case <-progress:

@@ -340,3 +340,18 @@ func TestAliases(t *testing.T) {
 		expect("in maintenance, without servers", "critical", "warning")
 	})
 }
+
+func TestChangeWaitsForTheSearchForALeader(t *testing.T) {
+	for searching, want := range map[bool]time.Duration{false: leaderWait, true: searchWait} {
+		synctest.Test(t, func(t *testing.T) {
+			catalog := newMemory(t)
+			a := start(t, catalog, Config{Hurry: func(time.Time) bool { return searching }})
+			catalog.away.Store(true)
+			begin := time.Now()
+			err := a.AddService(t.Context(), serviceWithCheck(t, "x", "c"), false, &Caller{})
+			if err != nil || time.Since(begin) != want {
+				t.Errorf("searching is %t: %v after %v", searching, err, time.Since(begin))
+			}
+		})
+	}
+}
