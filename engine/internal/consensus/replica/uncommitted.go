@@ -28,22 +28,27 @@ func (r *Replica) trackCommit(now time.Time) {
 	}
 }
 
-// Uncommitted returns for how long this leader has had entries to commit without committing any, and the other voters that
-// have not acknowledged all of them. It returns 0 if this server does not lead or has nothing to commit. It does not block.
+// uncommittedFor returns for how long this leader has had entries to commit without committing any. It returns 0 if this server
+// does not lead or has nothing to commit. It does not block.
 //
 // The cause may be the network or the disks: on slow disks, the duration regularly reaches one or two flushes.
-func (r *Replica) Uncommitted() (wait time.Duration, lacking []raft.Server) {
+func (r *Replica) uncommittedFor() time.Duration {
 	w := r.troubles.commitWait.Load()
 	if w == nil {
-		return 0, nil
+		return 0
 	}
+	return time.Since(w.since)
+}
+
+// lackingVoters returns the other voters that have not acknowledged all entries.
+func (r *Replica) lackingVoters() (lacking []raft.Server) {
 	last := r.raft.LastIndex()
 	for _, s := range r.running.Servers() {
 		if s.Suffrage == raft.Voter && string(s.ID) != r.id && r.trans.Ack(s.ID).Last < last {
 			lacking = append(lacking, s)
 		}
 	}
-	return time.Since(w.since), lacking
+	return lacking
 }
 
 // uncommittedLimit is how long a leader may commit nothing. It allows enough time both for switching to a tunnel and
@@ -55,12 +60,12 @@ func (r *Replica) uncommittedLimit() time.Duration {
 // NoProgress returns an error while this server leads and its entries have stayed uncommitted for too long, whatever the
 // cause. It does not block.
 func (r *Replica) NoProgress() error {
-	wait, lacking := r.Uncommitted()
+	wait := r.uncommittedFor()
 	if wait < r.uncommittedLimit() {
 		return nil
 	}
 	cause := "it cannot store or apply its entries"
-	if len(lacking) > 0 {
+	if lacking := r.lackingVoters(); len(lacking) > 0 {
 		names := make([]string, len(lacking))
 		for i, s := range lacking {
 			names[i] = string(s.ID)

@@ -56,7 +56,7 @@ func (w *watchdog) symptoms(now time.Time) (all []placement.Symptom) {
 	}
 	add(placement.Symptom{Trouble: placement.Stalled, For: facts.Wait, Limit: facts.WaitLimit})
 
-	uncommitted, _ := r.Uncommitted()
+	uncommitted := r.uncommittedFor()
 	add(placement.Symptom{Trouble: placement.Uncommitted, For: uncommitted, Limit: r.uncommittedLimit()})
 
 	if q := w.request; q != nil {

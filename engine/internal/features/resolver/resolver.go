@@ -136,8 +136,8 @@ func (a *Resolver) Uninformed() bool {
 // Settled implements httpapi.Access. If the leader reports that ACLs are disabled, the node forwards requests while it
 // catches up.
 func (a *Resolver) Settled(ctx context.Context) error {
-	if err := a.replica.Status().Err; err != nil {
-		return err
+	if s := a.replica.Status(); s.Err != nil || s.CaughtUp {
+		return s.Err
 	}
 	return a.replica.Await(ctx, func() bool {
 		if a.replica.Status().CaughtUp {
