@@ -73,6 +73,9 @@ func New(o Options) *Pool {
 	return p
 }
 
+// Size returns the number of slots.
+func (p *Pool) Size() int { return p.opts.Max }
+
 // Favor is budget.Cap.Favor for all slots.
 func (p *Pool) Favor(clients map[budget.Client]bool) {
 	p.opts.Cost.Cap.Favor(clients)

@@ -74,6 +74,7 @@ type Mux struct {
 
 	handshakes, gossip *portlimit.Pool
 	gate               *cpugate.Gate
+	crowd              crowd
 	ledger             *budget.Ledger
 	wg                 sync.WaitGroup
 
@@ -305,7 +306,7 @@ func (m *Mux) accept(conn net.Conn) {
 	m.mu.Lock()
 	delete(m.mu.conns, conn)
 	closed := m.mu.closed
-	shouldLog := err != nil && !errors.Is(err, io.EOF) && !closed && m.shouldLogLocked(err.Error())
+	shouldLog := err != nil && !errors.Is(err, io.EOF) && !closed && m.shouldLogLocked(reasonOf(err))
 	m.mu.Unlock()
 	if err != nil || closed {
 		if shouldLog {
@@ -315,6 +316,14 @@ func (m *Mux) accept(conn net.Conn) {
 		return
 	}
 	fn(conn, from)
+}
+
+// reasonOf returns the text of a refusal without the addresses of its connection, which differ for every caller.
+func reasonOf(err error) string {
+	if op, ok := errors.AsType[*net.OpError](err); ok {
+		return op.Err.Error()
+	}
+	return err.Error()
 }
 
 // shouldLogLocked reports whether a refusal has not been logged recently, and records it.
@@ -499,8 +508,10 @@ func (m *Mux) dial(ctx context.Context, connect connectFunc, to Peer, r Route) (
 		return nil, err
 	}
 	if m.security != nil {
-		if conn, err = secure(connecting, conn, m.security, NodeOf(to.ID), r.Kind); err != nil {
-			m.handshakeFailed()
+		if conn, err = m.secure(connecting, conn, NodeOf(to.ID), r.Kind); err != nil {
+			if !errors.Is(err, ErrBusy) {
+				m.handshakeFailed()
+			}
 			return nil, fmt.Errorf("TLS with node %s at %s: %w", NodeOf(to.ID), to.Addr, err)
 		}
 	}

@@ -58,7 +58,7 @@ func TestRecheck(t *testing.T) {
 			near, far := net.Pipe()
 			peer := tls.Server(far, &tls.Config{Certificates: []tls.Certificate{{Certificate: [][]byte{der}, PrivateKey: key}}})
 			go func() { _ = peer.Handshake() }()
-			conn, err := secure(t.Context(), near, s, "web", KindGossip)
+			conn, err := (&Mux{security: s}).secure(t.Context(), near, "web", KindGossip)
 			if err != nil {
 				t.Fatal(err)
 			}

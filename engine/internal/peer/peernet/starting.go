@@ -18,9 +18,9 @@ func (m *Mux) awaitAPI(conn net.Conn, p *preamble) error {
 		return nil
 	}
 	m.mu.Lock()
-	isServer, fromServer := m.mu.paths != nil, m.mu.nodes[p.from]
+	fromServer := m.mu.nodes[p.from]
 	m.mu.Unlock()
-	if !isServer || fromServer {
+	if !m.isServer() || fromServer {
 		return nil
 	}
 	select {

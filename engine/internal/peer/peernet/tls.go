@@ -4,6 +4,7 @@
 package peernet
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"crypto/x509"
@@ -55,10 +56,18 @@ type authenticated interface {
 
 // secure performs the TLS handshake on a dialed connection. It closes the connection unless the peer proves to be node
 // before ctx is done, and to have a role that may accept the kind.
-func secure(ctx context.Context, raw net.Conn, s Security, node string, kind Kind) (net.Conn, error) {
+func (m *Mux) secure(ctx context.Context, raw net.Conn, node string, kind Kind) (net.Conn, error) {
+	s := m.security
 	roots := rootsOf(s)
-	conn := &securedConn{tls.Client(raw, fullRecords(s.Dial(node))), s, roots}
+	cfg := fullRecords(s.Dial(node))
+	if cfg != nil && m.isServer() && len(cfg.NextProtos) > 0 { // a listener may refuse a caller that offers only the hint
+		cfg.NextProtos = append(slices.Clip(cfg.NextProtos), serverHint)
+	}
+	conn := &securedConn{tls.Client(raw, cfg), s, roots}
 	err := conn.HandshakeContext(ctx)
+	if isBusy(err) {
+		err = ErrBusy
+	}
 	if err == nil && !kind.ofClientNodes() && !conn.MayServe() {
 		err = errClientNode
 	}
@@ -158,15 +167,15 @@ func (m *Mux) SetEnrollment(e Enrollment) { m.enrollment.Store(&e) }
 // listenerTLS configures the listener of the server port.
 func (m *Mux) listenerTLS() *tls.Config {
 	nodes := m.security.Server()
-	if m.enrollment.Load() == nil {
-		return nodes
-	}
 	return &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		switch {
-		case slices.Contains(hello.SupportedProtos, enrollproto.ALPN):
+		case m.enrollment.Load() != nil && slices.Contains(hello.SupportedProtos, enrollproto.ALPN):
 			return (*m.enrollment.Load()).TLS(), nil
+		case !m.admits(hello):
+			return nil, ErrBusy
 		case nodes.GetConfigForClient != nil:
-			return nodes.GetConfigForClient(hello)
+			chosen, err := nodes.GetConfigForClient(hello)
+			return cmp.Or(chosen, nodes), err
 		}
 		return nodes, nil
 	}}

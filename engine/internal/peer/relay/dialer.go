@@ -6,10 +6,13 @@ package relay
 import (
 	"cmp"
 	"context"
+	"errors"
 	"math/rand/v2"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/sockerr"
 )
 
 const (
@@ -32,6 +35,9 @@ const (
 	// dialPatience is how long an attempt holds back a first or urgent attempt at another server. A dead machine does not
 	// refuse, and two of them would use up the time that a request waits.
 	dialPatience = time.Second
+	// After a server has refused because it is busy, the pause is at least minBusyPause, even while an application waits. That
+	// quadruples with each further refusal, up to calmAfter.
+	minBusyPause = time.Second
 	// retryPatience is how long a caller waits for a later attempt before it is told that no server responds.
 	retryPatience = 100 * time.Millisecond
 )
@@ -41,6 +47,8 @@ type dialer struct {
 	running  int
 	attempts int       // since it was last calm
 	wasted   int       // those that have failed, although the port was not closed
+	refusals int       // those that a busy server has refused
+	resume   time.Time // when the pause after the last of them ends
 	started  time.Time // of the last attempt
 	ended    time.Time // likewise
 	share    float64   // of the pause that applies after it
@@ -62,12 +70,25 @@ func (d *dialer) pause(addresses int, urgent bool, took time.Duration) time.Dura
 	return retry.Backoff{Min: minDialPause, Max: min(limit, maxDialPause)}.Delay(steps)
 }
 
+// fail records why an attempt has failed.
+func (d *dialer) fail(err error) {
+	switch {
+	case errors.Is(err, peernet.ErrBusy):
+		d.refusals++
+		pause := retry.Backoff{Min: minBusyPause, Max: calmAfter}.Delay(2*d.refusals - 1)
+		d.resume = time.Now().Add(jitter(pause))
+	case !errors.Is(err, sockerr.Refused):
+		d.wasted++
+	}
+}
+
 // dialLocked starts an attempt.
 func (r *Relay) dialLocked(l *link) {
 	d := &r.mu.dialer
 	if d.running == 0 && time.Since(d.ended) >= calmAfter {
 		d.attempts = 0
 		d.wasted = 0
+		d.refusals = 0
 	}
 	d.running++
 	w := &watcher{relay: r, link: l, recheck: make(chan struct{}, 1)}
@@ -139,7 +160,7 @@ func (r *Relay) dueLocked(l *link, addresses int, urgent bool) bool {
 	default:
 		free = d.ended.Add(pause(0))
 	}
-	return !r.notYetLocked(free) && !r.notYetLocked(l.tried.Add(l.took+pause(l.took)))
+	return !r.notYetLocked(d.resume) && !r.notYetLocked(free) && !r.notYetLocked(l.tried.Add(l.took+pause(l.took)))
 }
 
 // precedesLocked reports whether a has its turn before b. If turns are scarce, strangers share one, so that their number

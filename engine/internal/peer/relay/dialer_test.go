@@ -12,6 +12,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
 
 func TestDialPause(t *testing.T) {
@@ -44,11 +46,13 @@ func TestAttemptsDuringAnOutage(t *testing.T) {
 		fault     behavior
 		clients   int
 		perMinute int32
+		pause     time.Duration // the longest
 	}{
-		{"refused, idle", refuses, 0, 21},
-		{"refused, busy", refuses, 20, 121},
-		{"silent, idle", hangs, 0, 13},
-		{"silent, busy", hangs, 20, 36},
+		{"refused, idle", refuses, 0, 21, maxDialPause},
+		{"refused, busy", refuses, 20, 121, maxDialPause},
+		{"silent, idle", hangs, 0, 13, maxDialPause},
+		{"silent, busy", hangs, 20, 36, maxDialPause},
+		{"overloaded, busy", busy, 20, 11, calmAfter},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -85,7 +89,7 @@ func TestAttemptsDuringAnOutage(t *testing.T) {
 				}
 				n.Store("a", good)
 				n.Store("b", good)
-				time.Sleep(probeTimeout + maxDialPause)
+				time.Sleep(probeTimeout + tc.pause)
 				if !m.Ready() {
 					t.Error("the node has not reconnected")
 				}
@@ -183,3 +187,5 @@ func TestHurrySearchesPastASilentServer(t *testing.T) {
 		})
 	}
 }
+
+func busy(*http.Request) (*http.Response, error) { return nil, peernet.ErrBusy }

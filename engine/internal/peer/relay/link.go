@@ -302,9 +302,7 @@ func (w *watcher) end(err error) {
 	defer r.mu.Unlock()
 	switch w {
 	case l.dialing:
-		if !errors.Is(err, sockerr.Refused) {
-			r.mu.dialer.wasted++
-		}
+		r.mu.dialer.fail(err)
 		r.endDialLocked(l)
 	case l.watcher:
 		l.watcher = nil
