@@ -32,6 +32,9 @@ type Trust struct {
 // ErrRevoked is the error of Trust.Ask for a node whose certificate is revoked.
 var ErrRevoked = errors.New("the node's certificate is revoked")
 
+// ErrBusy is the error of Trust.Ask for a server that has no time for the handshake.
+var ErrBusy = errors.New("the node is busy")
+
 // A Statement is what a node reports about itself. A node of an earlier release makes none, so only its certificate's fields are set.
 type Statement struct {
 	Address string            `json:"address"`
@@ -217,12 +220,16 @@ func (w *witness) due(now time.Time, saved func(name string) string) (all []*inq
 	return all
 }
 
-// delay returns how long an inquiry waits, so that a large fleet does not ask a server at the same time.
+// delay returns how long an inquiry waits, so that a large fleet does not ask a server at the same time. That about a
+// failure does not wait.
 func (w *witness) delay(r *record) time.Duration {
-	if !w.trust.ServersOnly || !r.confirmed {
+	if !w.trust.ServersOnly || !r.confirmed || r.claim.Status != Alive {
 		return 0
 	}
 	spread := min(w.members/inquiriesPerProbe, maxSpread)
+	if r.backoff > 0 { // a retry
+		spread = min(spread, 1)
+	}
 	return rand.N(time.Duration(spread)*w.probe + 1)
 }
 
@@ -251,9 +258,9 @@ func (q *inquiry) run(ctx context.Context, t *Trust) {
 	}
 }
 
-// inconclusive reports whether an error was caused by this node, and so is no evidence about the other.
+// inconclusive reports whether an error is no evidence that the other node has failed.
 func inconclusive(err error) bool {
-	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, context.Canceled)
+	return errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE) || errors.Is(err, context.Canceled) || errors.Is(err, ErrBusy)
 }
 
 // conclude applies the result of an inquiry.
@@ -264,7 +271,7 @@ func (w *witness) conclude(q *inquiry, now time.Time) {
 	current := sameClaim(&r.claim, &q.claim)
 	if current {
 		r.backoff = min(max(2*r.backoff, w.probe), maxBackoff*w.probe)
-		if r.next = now.Add(r.backoff); q.err == nil || q.failure {
+		if r.next = now.Add(r.backoff); q.err == nil || (q.failure && !errors.Is(q.err, ErrBusy)) {
 			r.next = now.Add(w.probe) // nothing else would notice when the node really fails
 		}
 	}

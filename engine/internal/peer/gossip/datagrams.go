@@ -43,6 +43,7 @@ type datagrams struct {
 		byID   map[grantID]*channel // Invariant: it has the same channels
 
 		fleetKeys  []*fleetKey
+		dropped    map[fleetSecret]time.Time
 		hasReceipt bool // from any node
 	}
 }
@@ -79,6 +80,7 @@ func newDatagrams(socket net.PacketConn, recheck Recheck) *datagrams {
 	d := &datagrams{socket: socket, recheck: recheck, saltOf: func(string) string { return "" }}
 	d.mu.byPeer = map[direction]*channel{}
 	d.mu.byID = map[grantID]*channel{}
+	d.mu.dropped = map[fleetSecret]time.Time{}
 	return d
 }
 

@@ -4,12 +4,13 @@
 package gossip
 
 import (
-	"bytes"
 	"crypto/hmac"
 	"crypto/sha256"
+	"maps"
 	"net/netip"
 	"slices"
 	"strings"
+	"time"
 )
 
 // A client node sends its first datagram to another with a grant that it makes itself. Its ID is random, and its key is
@@ -29,15 +30,19 @@ const (
 	derivedTimeout = 2 * receiptTime
 )
 
+type fleetSecret [fleetKeyBytes]byte
+
 // A fleetKey is a client node's copy of one server's key. It is guarded by the mutex of datagrams.
 type fleetKey struct {
-	secret [fleetKeyBytes]byte
+	secret fleetSecret
 	usable bool
 	// incoming never loses a channel, because its datagrams could then be repeated.
 	incoming map[grantID]*channel
 }
 
 func (k *fleetKey) isUsable() bool { return k.usable }
+
+func (k *fleetKey) equals(other *fleetKey) bool { return k.secret == other.secret }
 
 func (k *fleetKey) derive(id grantID, salt string) grant {
 	mac := hmac.New(sha256.New, k.secret[:])
@@ -56,21 +61,29 @@ func (p *Pool) saltOf(node string) string {
 	return members[i].Tags[saltTag]
 }
 
-// setFleetKeys replaces the keys, and retains the channels of those that remain. All nodes prefer them in the same order.
+// setFleetKeys replaces the keys. Senders prefer the one that they have had longest, which most receivers have too.
+//
+// A key that is gone loses its channels, so it must not return, as it would with a server that was pruned during a partition.
 func (d *datagrams) setFleetKeys(keys []*fleetKey) {
-	slices.SortFunc(keys, func(a, b *fleetKey) int { return bytes.Compare(a.secret[:], b.secret[:]) })
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	for _, old := range d.mu.fleetKeys {
-		i := slices.IndexFunc(keys, func(k *fleetKey) bool { return k.secret == old.secret })
-		if i < 0 {
-			*old = fleetKey{} // outgoing channels still refer to it
-			continue
+	maps.DeleteFunc(d.mu.dropped, func(_ fleetSecret, at time.Time) bool { return time.Since(at) > fleetKeyLifetime })
+	d.mu.fleetKeys = slices.DeleteFunc(d.mu.fleetKeys, func(held *fleetKey) bool {
+		i := slices.IndexFunc(keys, held.equals)
+		if i >= 0 {
+			held.usable = keys[i].usable
+			return false
 		}
-		old.usable = keys[i].usable
-		keys[i] = old
+		d.mu.dropped[held.secret] = time.Now()
+		*held = fleetKey{} // outgoing channels still refer to it
+		return true
+	})
+	for _, key := range keys {
+		_, dropped := d.mu.dropped[key.secret]
+		if !dropped && !slices.ContainsFunc(d.mu.fleetKeys, key.equals) {
+			d.mu.fleetKeys = append(d.mu.fleetKeys, key)
+		}
 	}
-	d.mu.fleetKeys = keys
 }
 
 // outgoingLocked returns a trusted channel to the current process of a node, or nil. It derives none before the first receipt of

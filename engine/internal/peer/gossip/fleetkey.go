@@ -5,6 +5,7 @@ package gossip
 
 import (
 	"crypto/rand"
+	mathrand "math/rand/v2"
 	"net"
 	"slices"
 	"sync"
@@ -14,7 +15,7 @@ import (
 // Each server gives a fleet key to the nodes that ask for its statement. Client nodes derive their grants from it (derive.go), so
 // that no two of them need a handshake. Servers accept no derived grant, and thus enforce a revocation immediately.
 //
-// A server replaces its key as soon as any node that has received it would fail a new handshake.
+// A server replaces its key when any node that has received it would fail a new handshake.
 const (
 	// fleetKeyTag holds a random name of a server's key. A change makes the other nodes ask for the new key.
 	fleetKeyTag   = "fleet_key_id"
@@ -22,6 +23,8 @@ const (
 	// fleetKeyLifetime and maxHolders bound what nodes remember about processes that have exited.
 	fleetKeyLifetime = 24 * time.Hour
 	maxHolders       = 1 << 16
+	// reviewPerHolder spaces the reviews, so that their CPU time per second does not depend on the size of the fleet.
+	reviewPerHolder = time.Millisecond
 )
 
 // randomName returns 80 random bits. All tags of a node must fit into 512 bytes.
@@ -34,6 +37,7 @@ type issuer struct {
 		name    string
 		key     []byte
 		expires time.Time
+		next    time.Time     // of a review
 		holders []func() bool // from Recheck, for each time that the key was sent
 	}
 }
@@ -59,14 +63,18 @@ func (i *issuer) name() string {
 func (i *issuer) review(now time.Time) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
+	if now.Before(i.mu.next) {
+		return
+	}
+	i.mu.next = now.Add(time.Duration(len(i.mu.holders)) * reviewPerHolder)
 	leaked := slices.ContainsFunc(i.mu.holders, func(trusted func() bool) bool { return !trusted() })
 	if !leaked && now.Before(i.mu.expires) && len(i.mu.holders) < maxHolders {
 		return
 	}
 	i.mu.name = randomName()
 	i.mu.key = make([]byte, fleetKeyBytes)
-	_, _ = rand.Read(i.mu.key) // it does not fail
-	i.mu.expires = now.Add(fleetKeyLifetime)
+	_, _ = rand.Read(i.mu.key)                                                // it does not fail
+	i.mu.expires = now.Add(fleetKeyLifetime - mathrand.N(fleetKeyLifetime/2)) // so that the other servers' keys remain
 	i.mu.holders = nil
 }
 
@@ -104,7 +112,7 @@ func (w *witness) fleetKeys() (keys []*fleetKey) {
 			usable = false
 			r.stale = !r.asking
 		}
-		keys = append(keys, &fleetKey{secret: [fleetKeyBytes]byte(s.FleetKey), usable: usable})
+		keys = append(keys, &fleetKey{secret: fleetSecret(s.FleetKey), usable: usable})
 	}
 	return keys
 }

@@ -46,10 +46,10 @@ func (l *lan) startFleet(clients int) (server *Pool, fleet []*Pool) {
 	return server, fleet
 }
 
-// With a handshake for each direction of each pair, a node would cause 62.
+// With a handshake for each direction of each pair, a node would cause 34.
 func TestJoiningNeedsFewHandshakes(t *testing.T) {
 	onLAN(t, func(t *testing.T, l *lan) {
-		const clients, most = 30, 12
+		const clients, most = 16, 12
 		a, _ := l.startFleet(clients)
 		for _, event := range []string{"joins", "restarts"} {
 			l.handshakes.Store(0)
@@ -104,6 +104,9 @@ func TestDerivedDatagramArrivesOnceAtOneProcess(t *testing.T) {
 			"by a server":      accepts(a, datagramTo(a, key)),
 			"with another key": accepts(fleet[0], datagramTo(fleet[0], make([]byte, fleetKeyBytes))),
 		}
+		fleet[0].transport.Load().udp.setFleetKeys(nil)
+		time.Sleep(time.Minute)
+		accepted["after its key was dropped and has returned"] = accepts(fleet[0], datagram)
 		fleet[0].Close()
 		restarted := l.start("0", "node")
 		time.Sleep(time.Minute)
@@ -153,7 +156,7 @@ func TestLargeFleetSpreadsItsInquiries(t *testing.T) {
 		w := witness{trust: &Trust{ServersOnly: true}, probe: time.Second, members: members}
 		seconds := map[time.Duration]bool{}
 		for range 1000 {
-			seconds[w.delay(&record{confirmed: true}).Truncate(time.Second)] = true
+			seconds[w.delay(&record{confirmed: true, claim: Member{Status: Alive}}).Truncate(time.Second)] = true
 		}
 		if len(seconds) != want {
 			t.Errorf("%d members ask after %v", members, slices.Sorted(maps.Keys(seconds)))

@@ -50,6 +50,8 @@ func (f *Frontend) askStatement(ctx context.Context, name, address string) (s go
 	switch {
 	case errors.Is(err, peernet.ErrRevoked):
 		return s, fmt.Errorf("%w: %w", gossip.ErrRevoked, err)
+	case errors.Is(err, peernet.ErrBusy):
+		return s, fmt.Errorf("%w: %w", gossip.ErrBusy, err)
 	case err != nil:
 		return s, err
 	}
@@ -61,7 +63,7 @@ func (f *Frontend) askStatement(ctx context.Context, name, address string) (s go
 	c, _ := peernet.CredentialOf(conn)
 	s.KeyID, s.Server = c.KeyID, c.Server
 	s.Holds = f.mux.Recheck(conn, name)
-	if !s.Holds() { // asking again would not help
+	if !s.Holds() { // it may never hold, and the node would then ask forever
 		s.FleetKey = nil
 	}
 	return s, err
