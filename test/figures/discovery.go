@@ -41,7 +41,6 @@ var discoveryRows = discoveryTable{
 	{"dns/cache-small", "requests", "The same with `use_cache`", plain, true},
 	{"session/renew-follower", "requests", "Session renewals per second at a follower", plain, true},
 	{"idle/catalog", "leader: CPU", "Idle leader: CPU time per second", millis, false},
-	{"idle/catalog", "follower: wake-ups per second", "Idle follower: wake-ups per second", plain, false},
 	{"idle/catalog", "leader: resident memory", "Idle leader: memory", megabytes, false},
 }
 

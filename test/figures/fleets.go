@@ -5,13 +5,14 @@ package main
 
 import "time"
 
-// The parts fleets and deployments, from test/bench/discovery at its full size.
+// The parts idle, fleets, restarts and deployments, from test/bench/discovery at its full size.
 
 var keyWatchRows = discoveryTable{
 	{"keywatch/change", "connections per simulated node", "1,000 client nodes with 25 key watches each: connections per node", plain, false},
 	{"keywatch/change", "connections that a real node adds", "The same: additional connections of a real client node for those watches", plain, false},
 	{"keywatch/change", "servers' memory for the fleet", "The same: additional memory of the servers", megabytes, false},
 	{"keywatch/change", "server CPU while they wait", "The same: CPU time of the servers per second without changes", millis, false},
+	{"keywatch/change", "server CPU per waiting node", "The same: what each node adds to that", millis, false},
 	{"keywatch/change", "time to the last watcher", "One of those keys changes: time until the last watcher has it", millis, false},
 	{"keywatch/change", "server CPU per change", "The same: CPU time of the servers", millis, false},
 	{"keywatch/change", "bytes from servers per change", "The same: bytes that the servers send and store", kilobytes, false},
@@ -36,8 +37,22 @@ var churnRows = discoveryTable{
 var quietRows = discoveryTable{
 	{"token/new", "server CPU for its creation", "A new token while 1,000 are in use: CPU time of the servers", millis, false},
 	{"token/new", "server CPU for the next read of all other tokens", "The next read with each of those tokens: CPU time for all", millis, false},
-	{"idle/cluster", "CPU of all nodes", "Seven idle nodes without data: CPU time per second", millis, false},
-	{"idle/cluster", "bytes between nodes per second", "The same: traffic per second", kilobytes, false},
+}
+
+var idleRows = discoveryTable{
+	{"idle/cluster", "servers: CPU", "Three idle servers without data: CPU time per second", millis, false},
+	{"idle/cluster", "servers: wake-ups per second", "The same: wake-ups per second", plain, false},
+	{"idle/cluster", "servers: bytes per second", "The same: traffic per second", kilobytes, false},
+	{"idle/cluster", "client node: CPU", "An idle client node: CPU time per second", millis, false},
+	{"idle/cluster", "client node: bytes per second", "The same: additional traffic per second", kilobytes, false},
+}
+
+var restartRows = discoveryTable{
+	{"keywatch/restart", "CPU quota of a server", "All servers restart under that fleet: CPU quota of each per second", millis, false},
+	{"keywatch/restart", "time to the first write", "The same: time until the first write", millis, false},
+	{"keywatch/restart", "time to the last watcher", "The same: time until every node has a later change", millis, false},
+	{"keywatch/restart", "elections", "The same: elections", plain, false},
+	{"keywatch/restart", "new connections per node", "The same: new connections per node", plain, false},
 }
 
 // fleetTables are the steps of a part.
@@ -52,9 +67,11 @@ type fleetTables []struct {
 
 var (
 	fleets      = fleetTables{{step: "keys", rows: keyWatchRows, takes: 18 * time.Minute, freshClusters: true}}
+	idle        = fleetTables{{step: "idle", rows: idleRows, takes: 3 * time.Minute, countsTraffic: true}}
+	restarts    = fleetTables{{step: "restart", rows: restartRows, takes: 10 * time.Minute, freshClusters: true, countsTraffic: true}}
 	deployments = fleetTables{
 		{step: "churn", rows: churnRows, takes: 5 * time.Minute},
-		{step: "quiet", rows: quietRows, takes: 3 * time.Minute, countsTraffic: true},
+		{step: "quiet", rows: quietRows, takes: time.Minute},
 	}
 )
 

@@ -29,7 +29,7 @@ type step struct {
 	takes    time.Duration // all runs, on two cores
 	// needsSpareCPU is set if the network, a disk or a timeout is meant to limit the result.
 	needsSpareCPU bool
-	// countsTraffic is set if the benchmark counts the bytes on the loopback interface. It then gets its own.
+	// countsTraffic is set if the benchmark counts the bytes or connections on the loopback interface. It then gets its own.
 	countsTraffic bool
 	// isCheck is set if the benchmark passes or fails. It runs once.
 	isCheck bool
@@ -50,7 +50,9 @@ func parts() []part {
 		{"stall", []step{stallStep("cluster"), stallStep("leader")}, renderStall},
 		{"regions", regionSteps(), renderRegions},
 		{"discovery", []step{discoveryStep()}, renderDiscovery},
+		{"idle", idle.steps(), idle.render},
 		{"fleets", fleets.steps(), fleets.render},
+		{"restarts", restarts.steps(), restarts.render},
 		{"deployments", deployments.steps(), deployments.render},
 		{"zones", zoneSteps(), renderZones},
 		{"snapshots", []step{snapshotStep()}, renderSnapshots},

@@ -17,7 +17,7 @@ type quantity struct {
 	clients int
 	// flush is the time that the row adds to each sync, beyond that of its topology.
 	flush time.Duration
-	// unbounded is set for a time that depends on timeouts.
+	// unbounded is set for a time that depends on timeouts, and for memory.
 	unbounded bool
 }
 
@@ -41,7 +41,9 @@ func regionSteps() []step {
 func zoneSteps() []step {
 	throughput := topologyStep("zone-throughput", quantity{clients: 64}, 30*time.Second)
 	throughput.needsSpareCPU = false
-	return []step{topologyStep("zone-latency", quantity{}, 30*time.Second), throughput}
+	memory := topologyStep("zone-memory", quantity{unbounded: true}, 4*time.Minute)
+	memory.needsSpareCPU = false
+	return []step{topologyStep("zone-latency", quantity{}, 30*time.Second), throughput, memory}
 }
 
 func slowDiskSteps() []step {
@@ -83,7 +85,7 @@ func (q quantity) parse(output []byte) ([]run, error) {
 	roundTrip := min(row.Topology.AB, row.Topology.AC)
 	// A write needs a round trip to the nearest follower, and that follower's sync.
 	write := roundTrip + row.Topology.Sync + q.flush
-	factor, ok := map[string]float64{"round trips": milliseconds(roundTrip), "s": 1000, "/s": 1}[row.Unit]
+	factor, ok := map[string]float64{"round trips": milliseconds(roundTrip), "s": 1000, "/s": 1, "MB": 1}[row.Unit]
 	if !ok {
 		return nil, fmt.Errorf("unknown unit %q", row.Unit)
 	}
@@ -135,7 +137,8 @@ func renderRegions(rec record) string {
 func renderZones(rec record) string {
 	return topologyTable(rec, rec.Etcd,
 		topologyRow{"zone-latency", "Median write, at 200 writes per second", millis},
-		topologyRow{"zone-throughput", "Writes per second of 64 clients, which the CPUs may limit", plain})
+		topologyRow{"zone-throughput", "Writes per second of 64 clients, which the CPUs may limit", plain},
+		topologyRow{"zone-memory", "Resident memory of a server with 100,000 keys of 1 KB", megabytes})
 }
 
 func renderSlowDisks(rec record) string {

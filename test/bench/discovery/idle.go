@@ -5,11 +5,13 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/targets"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 )
 
@@ -59,34 +61,66 @@ func idle(roles ...role) measurement {
 }
 
 var (
-	idleCPU     = figure{"CPU of all nodes", perSecondCPU}
-	idleTraffic = figure{"bytes between nodes per second", kilobytes}
+	idleCPU       = figure{"servers: CPU", perSecondCPU}
+	idleWakeUps   = figure{"servers: wake-ups per second", count}
+	idleTraffic   = figure{"servers: bytes per second", kilobytes}
+	clientTraffic = figure{"client node: bytes per second", kilobytes}
 )
 
-// idleCluster measures all nodes together, for long enough to include their periodic work.
+// idleCluster measures the servers alone, and then what client nodes add.
 func idleCluster(ctx context.Context, t *trial) error {
-	t.http.CloseIdleConnections()
-	err := sleep(ctx, 20*t.duration) // until gossip has spread the joins
+	var alone []float64
+	err := t.repeatIdle(ctx, t.servers, func(r idleRates) {
+		t.record(idleCPU, r.cpu)
+		t.record(idleWakeUps, r.wakeUps)
+		t.record(idleTraffic, r.kilobytes)
+		alone = append(alone, r.kilobytes)
+	})
 	if err != nil {
 		return err
 	}
+	err = t.addClients(ctx, hostStage.clientNodes())
+	if err != nil {
+		return err
+	}
+	return t.repeatIdle(ctx, t.clients, func(r idleRates) {
+		nodes := float64(len(t.clients))
+		t.record(clientRole.cpu(), r.cpu/nodes)
+		t.record(clientTraffic, max(r.kilobytes-targets.Median(alone), 0)/nodes)
+	})
+}
+
+// idleRates are what some nodes use together, and the traffic of all nodes, per second.
+type idleRates struct{ cpu, wakeUps, kilobytes float64 }
+
+// repeatIdle measures nodes for long enough to include their periodic work.
+func (t *trial) repeatIdle(ctx context.Context, nodes []*node, record func(idleRates)) error {
+	var processes []*harness.Process
+	for _, n := range nodes {
+		processes = append(processes, n.Process)
+	}
+	t.http.CloseIdleConnections()
+	if err := sleep(ctx, 30*t.duration); err != nil { // until gossip has spread the joins
+		return err
+	}
 	return t.repeat(ctx, func() error {
-		before, err := loopbackBytes()
+		start := time.Now()
+		before, _ := harness.Total(processes...) // exited reports a node that has exited
+		bytesBefore, err := loopbackBytes()
+		if err := errors.Join(err, sleep(ctx, 20*t.duration)); err != nil {
+			return err
+		}
+		after, _ := harness.Total(processes...)
+		bytesAfter, err := loopbackBytes()
 		if err != nil {
 			return err
 		}
-		end := t.meter()
-		err = sleep(ctx, 20*t.duration)
-		if err != nil {
-			return err
-		}
-		w := end()
-		after, err := loopbackBytes()
-		if err != nil {
-			return err
-		}
-		t.record(idleCPU, w.spent.sum(t.nodes()).cpu/w.length.Seconds())
-		t.record(idleTraffic, (after-before)/1e3/w.length.Seconds())
+		seconds := time.Since(start).Seconds()
+		record(idleRates{
+			cpu:       milliseconds(after.CPU-before.CPU) / seconds,
+			wakeUps:   float64(after.Sleeps-before.Sleeps) / seconds,
+			kilobytes: (bytesAfter - bytesBefore) / 1e3 / seconds,
+		})
 		return nil
 	})
 }

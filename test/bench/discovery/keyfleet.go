@@ -10,6 +10,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/google/uuid"
@@ -70,6 +71,8 @@ type keyFleet struct {
 	keys    []*fleet // the watches of each key, by agent
 	agents  []keyAgent
 	started int // agents
+	// outage is set while watches are expected to fail. They then pause as consul watch does.
+	outage atomic.Bool
 
 	ctx     context.Context // of the watches
 	cancel  context.CancelFunc
@@ -131,6 +134,8 @@ func (f *keyFleet) watch(agent keyAgent, key string, seen *simulatedNode) {
 		switch {
 		case f.ctx.Err() != nil:
 			return
+		case err != nil && f.outage.Load() && !errors.Is(err, errWrong):
+			_ = sleep(f.ctx, 5*time.Second) // the next request notices a cancellation
 		case err != nil:
 			f.t.fail(fmt.Errorf("a watch of %s: %w", key, err))
 			_ = sleep(f.ctx, 250*time.Millisecond) // the next request notices a cancellation

@@ -19,6 +19,7 @@ var (
 	connectionsPerNode = figure{"connections per simulated node", count}
 	addedConnections   = figure{"connections that a real node adds", count}
 	watchMemory        = figure{"servers' memory for the fleet", megabytes}
+	waitingNodeCPU     = figure{"server CPU per waiting node", perSecondCPU}
 	failoverCPU        = figure{"CPU of the surviving servers", millis}
 )
 
@@ -30,8 +31,8 @@ func hostWorkloads(s size) []workload {
 	fleet := fmt.Sprintf("%d simulated client nodes with %d key watches each", s.hosts(), watchesPerNode)
 	return []workload{
 		{
-			name: "idle/cluster", title: "idle without data, all nodes together", stage: hostStage, measure: idleCluster,
-			targets: goals{idleCPU: better(1), idleTraffic: better(1)},
+			name: "idle/cluster", title: "three idle servers without data, and then four client nodes", stage: idleStage, measure: idleCluster,
+			targets: goals{clientRole.cpu(): better(1.43)},
 		},
 		{
 			name: "token/new", title: fmt.Sprintf("a new token while %d are in use", s.hosts()), stage: tokenStage, measure: newToken,
@@ -44,6 +45,10 @@ func hostWorkloads(s size) []workload {
 		{
 			name: "keywatch/kill", title: fleet + "; a follower is killed, once", stage: hostStage, measure: keyWatchKill,
 			targets: goals{failoverCPU: better(1)},
+		},
+		{
+			name: "keywatch/restart", title: fleet + "; all servers restart with a CPU quota, once", stage: restartStage, measure: keyWatchRestart,
+			targets: goals{firstWrite: atMost(10_000), newTerms: atMost(1), newConnections: atMost(3)},
 		},
 	}
 }
@@ -87,6 +92,10 @@ func (f *keyFleet) connect(ctx context.Context) (stages [3]footprint, err error)
 
 func keyWatchChange(ctx context.Context, t *trial) error {
 	return t.withKeyFleet(ctx, len(t.clients)+t.size.hosts(), watchesPerNode, func(f *keyFleet) error {
+		if err := t.calibrateFleet(ctx); err != nil {
+			return err
+		}
+		alone := t.background.sum(t.servers).cpu
 		stages, err := f.connect(ctx)
 		if err != nil {
 			return err
@@ -97,6 +106,11 @@ func keyWatchChange(ctx context.Context, t *trial) error {
 		t.record(watchMemory, max(stages[2].megabytes-stages[0].megabytes, 1))
 		t.record(figure{"resident memory of all servers", megabytes}, stages[2].megabytes)
 		t.record(waitingCPU, t.background.sum(t.servers).cpu)
+		t.record(waitingNodeCPU, max(t.background.sum(t.servers).cpu-alone, 0)/float64(t.size.hosts()))
+		err = t.saveProfiles(ctx, t.servers, cpuProfile(20*t.duration).named("waiting"))()
+		if err != nil {
+			return err
+		}
 		changes := 0
 		err = t.repeat(ctx, func() error {
 			return t.propagate(ctx, nil, func(ctx context.Context, _ caller) (time.Time, error) {

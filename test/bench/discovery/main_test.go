@@ -16,6 +16,8 @@ import (
 	"time"
 
 	gocmp "github.com/google/go-cmp/cmp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/cgroup"
 )
 
 // smallest returns the options of the smallest size, without Consul. It checks afterwards that no process or file remains.
@@ -49,6 +51,10 @@ func smallest(t *testing.T) options {
 // workloads with errors are repeated. A wrong response is never excused.
 func TestWorkloads(t *testing.T) {
 	o := smallest(t)
+	if err := cgroup.Check(); err != nil {
+		t.Logf("the restart with a CPU quota is not tested: %v", err)
+		o.workloads = slices.DeleteFunc(o.workloads, func(w workload) bool { return w.stage == restartStage })
+	}
 	for attempt := 1; len(o.workloads) > 0; attempt++ {
 		if attempt > 3 {
 			t.Fatalf("%d workloads keep failing, such as %s", len(o.workloads), o.workloads[0].name)

@@ -17,6 +17,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/cgroup"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/product"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
@@ -64,6 +65,7 @@ type testbed struct {
 type node struct {
 	name, ip, dir string
 	server        bool
+	quota         cgroup.Group // empty without one
 	*harness.Process
 }
 
@@ -100,6 +102,11 @@ func (b *testbed) start(ctx context.Context, clientNodes int) (err error) {
 	if err := b.setUp(ctx, b.servers[0], "/v1/acl/token", appToken(b.appToken)); err != nil {
 		return err
 	}
+	return b.addClients(ctx, clientNodes)
+}
+
+// addClients starts the client nodes, and returns when all nodes are in the catalog.
+func (b *testbed) addClients(ctx context.Context, clientNodes int) error {
 	for i := range clientNodes {
 		top := object{}
 		if i == 1 {
@@ -153,7 +160,11 @@ func (n *node) identity() product.Node {
 }
 
 func (b *testbed) launch(n *node) error {
-	p, err := harness.Start(b.system.Command(n.identity().ConfigFile()), harness.Options{Log: filepath.Join(n.dir, "log")})
+	argv := b.system.Command(n.identity().ConfigFile())
+	if n.quota != "" {
+		argv = n.quota.Wrap(argv)
+	}
+	p, err := harness.Start(argv, harness.Options{Log: filepath.Join(n.dir, "log")})
 	if err != nil {
 		return fmt.Errorf("starting node %s: %w", n.name, err)
 	}
@@ -187,15 +198,18 @@ func (b *testbed) createWatcherTokens(ctx context.Context) error {
 }
 
 // close kills the nodes and deletes their files.
-func (b *testbed) close() error {
+func (b *testbed) close() (err error) {
 	for _, n := range b.nodes() {
 		n.Kill()
+		if n.quota != "" {
+			err = errors.Join(err, n.quota.Remove())
+		}
 	}
 	b.http.CloseIdleConnections()
 	if b.dir == nil {
-		return nil
+		return err
 	}
-	return b.dir.Remove()
+	return errors.Join(err, b.dir.Remove())
 }
 
 // exited returns an error if a node has exited.

@@ -144,6 +144,12 @@ func cpuProfile(atLeast time.Duration) profileKind {
 	return profileKind{fmt.Sprint("profile?seconds=", seconds), "pprof", time.Duration(seconds) * time.Second}
 }
 
+// named distinguishes a profile from the others of its workload.
+func (k profileKind) named(name string) profileKind {
+	k.suffix = name + "." + k.suffix
+	return k
+}
+
 // saveProfiles starts to take a profile of some nodes, if -profiles applies to them.
 func (t *trial) saveProfiles(ctx context.Context, nodes []*node, kind profileKind) (wait func() error) {
 	var profiles errgroup.Group

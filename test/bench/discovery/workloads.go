@@ -29,14 +29,16 @@ type stage int
 
 const (
 	catalogStage stage = iota
-	hostStage          // has no catalog, so that memory and idle costs depend on the client nodes alone
+	idleStage          // starts without client nodes
+	hostStage          // has no catalog, so that memory depends on the client nodes alone
+	restartStage       // leaves its servers with a CPU quota
 	tokenStage         // has its own cluster, because hostStage would reuse the memory of its watches
 	keyStage           // has its own cluster, so that memory and restarts depend on the keys alone
 	churnStage         // has a catalog of another size
 )
 
 func (s stage) clientNodes() int {
-	if s == keyStage {
+	if s == keyStage || s == idleStage {
 		return 0
 	}
 	return 4

@@ -18,6 +18,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/cgroup"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/product"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
@@ -40,7 +41,7 @@ type cluster struct {
 
 	dir      *scratch.Dir
 	nodes    []node
-	cgroups  []cgroup
+	cgroups  []cgroup.Group
 	tls      *tls.Config
 	appToken string // of the load
 }
@@ -102,12 +103,12 @@ func (c *cluster) add(ctx context.Context, under condition) error {
 	}
 	argv := c.Product.Command(n.ConfigFile())
 	if under.halfCPU {
-		group, err := newHalfCPU(c.Product.Name() + "-" + name)
+		group, err := cgroup.New(c.Product.Name()+"-"+name, 0.5)
 		if err != nil {
-			return err
+			return fmt.Errorf("%w: run as root, or use -conditions idle,busy", err)
 		}
 		c.cgroups = append(c.cgroups, group)
-		argv = group.wrap(argv)
+		argv = group.Wrap(argv)
 	}
 	p, err := harness.Start(argv, harness.Options{Log: filepath.Join(n.Dir, "log")})
 	if err != nil {
@@ -200,7 +201,7 @@ func (c *cluster) close() (err error) {
 		n.Kill()
 	}
 	for _, group := range c.cgroups {
-		err = errors.Join(err, group.remove())
+		err = errors.Join(err, group.Remove())
 	}
 	if c.dir != nil {
 		err = errors.Join(err, c.dir.Remove())

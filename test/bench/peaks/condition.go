@@ -4,11 +4,7 @@
 package main
 
 import (
-	"errors"
-	"fmt"
 	"os"
-	"path/filepath"
-	"strconv"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 )
@@ -43,36 +39,3 @@ func (c condition) occupy() (stop func(), err error) {
 	}
 	return stop, nil
 }
-
-const (
-	cgroupRoot = "/sys/fs/cgroup"
-	// The kernel's default period, and half of it.
-	periodMicros, quotaMicros = 100_000, 50_000
-)
-
-// A cgroup is the directory of a control group of either version.
-type cgroup string
-
-// newHalfCPU creates a cgroup with a quota of half a CPU. The caller must remove it.
-func newHalfCPU(name string) (cgroup, error) {
-	parent, file, quota := filepath.Join(cgroupRoot, "cpu"), "cpu.cfs_quota_us", strconv.Itoa(quotaMicros)
-	if _, err := os.Stat(filepath.Join(parent, file)); err != nil { // version 2
-		parent, file, quota = cgroupRoot, "cpu.max", fmt.Sprint(quotaMicros, periodMicros)
-	}
-	dir := filepath.Join(parent, fmt.Sprintf("holdfast-peaks-%d-%s", os.Getpid(), name))
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		return "", fmt.Errorf("creating a cgroup: %w: run as root, or use -conditions idle,busy", err)
-	}
-	if err := os.WriteFile(filepath.Join(dir, file), []byte(quota), 0); err != nil {
-		return "", errors.Join(fmt.Errorf("setting a CPU quota: %w", err), os.Remove(dir))
-	}
-	return cgroup(dir), nil
-}
-
-// wrap returns a command line that enters the cgroup first, so that the program sees its quota at its start.
-func (g cgroup) wrap(argv []string) []string {
-	return append([]string{"sh", "-c", `echo $$ >"$0" && exec "$@"`, filepath.Join(string(g), "cgroup.procs")}, argv...)
-}
-
-// remove requires that the cgroup's processes have exited.
-func (g cgroup) remove() error { return os.Remove(string(g)) }

@@ -9,6 +9,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/cgroup"
 )
 
 func TestVerdict(t *testing.T) {
@@ -54,7 +56,7 @@ func TestPeaks(t *testing.T) {
 		t.Skip("too slow for -short: make testdiscovery runs this")
 	}
 	under := "busy"
-	if _, err := os.Stat(filepath.Join(cgroupRoot, "cpu", "cpu.cfs_quota_us")); err == nil && os.Geteuid() == 0 {
+	if cgroup.Check() == nil {
 		under += ",quota"
 	}
 	binary := cmp.Or(os.Getenv("HOLDFAST_BINARY"), "../../../bin/holdfast")

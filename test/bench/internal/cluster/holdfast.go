@@ -23,10 +23,14 @@ import (
 // Holdfast is the System that runs engines with the default configuration. Its client is net/http with HTTP/1.1, as in
 // Consul's Go client.
 type Holdfast struct {
-	Binary     string
-	ConfigFile string // optional; overrides the generated configuration
-	NoSideDisk bool   // failover is disabled
+	Binary      string
+	ConfigFile  string // optional; overrides the generated configuration
+	NoSideDisk  bool   // failover is disabled
+	DefaultDeny bool   // ACLs are enabled, and clients send a management token
 }
+
+// token is arbitrary, because the cluster is in its own network namespaces.
+const token = "0b0e4c1e-6d9b-4a52-9d0c-6b1f0c6e7a11" //nolint:gosec // see above
 
 // Connections is the size of the connection pool of a Holdfast client. etcd's client multiplexes one connection.
 const Connections = 64
@@ -53,6 +57,9 @@ func (h Holdfast) command(s *server) ([]string, error) {
 	if s.side != "" {
 		config["wal_failover"] = "path=" + s.side
 	}
+	if h.DefaultDeny {
+		config["acl"] = map[string]any{"enabled": true, "default_policy": "deny", "tokens": map[string]string{"initial_management": token}}
+	}
 	argv, err := harness.Holdfast{h.Binary}.Configure(filepath.Join(s.dir, "engine.json"), config)
 	if h.ConfigFile != "" {
 		argv = append(argv, "-config-file", h.ConfigFile)
@@ -60,20 +67,24 @@ func (h Holdfast) command(s *server) ([]string, error) {
 	return argv, err
 }
 
-func (Holdfast) connect(host *netns.Host, config *tls.Config) (Client, error) { //nolint:unparam // etcd's can fail
+func (h Holdfast) connect(host *netns.Host, config *tls.Config) (Client, error) { //nolint:unparam // etcd's can fail
 	transport := &http.Transport{DialContext: host.DialContext, TLSClientConfig: config, MaxIdleConnsPerHost: Connections, MaxConnsPerHost: Connections}
-	return httpClient{&http.Client{Transport: transport}, fmt.Sprintf("https://%s:8501", host.Addr)}, nil
+	return httpClient{&http.Client{Transport: transport}, fmt.Sprintf("https://%s:8501", host.Addr), h.DefaultDeny}, nil
 }
 
 type httpClient struct {
-	client *http.Client
-	base   string
+	client     *http.Client
+	base       string
+	sendsToken bool
 }
 
 func (c httpClient) do(ctx context.Context, method, path string, body []byte) ([]byte, error) {
 	req, err := http.NewRequestWithContext(ctx, method, c.base+path, bytes.NewReader(body))
 	if err != nil {
 		return nil, err
+	}
+	if c.sendsToken {
+		req.Header.Set("X-Consul-Token", token)
 	}
 	resp, err := c.client.Do(req)
 	if err != nil {

@@ -63,6 +63,18 @@ func (c *Cluster) Kill(i int) {
 	}
 }
 
+// Resident returns the mean resident memory of the servers, in bytes.
+func (c *Cluster) Resident() (mean int64, err error) {
+	for _, s := range c.servers {
+		usage, err := harness.Total(s.process)
+		if err != nil {
+			return 0, err
+		}
+		mean += usage.Resident / Size
+	}
+	return mean, nil
+}
+
 // withLogs adds the end of each server's log to an error.
 func (c *Cluster) withLogs(err error) error {
 	for _, s := range c.servers {

@@ -55,6 +55,7 @@ func (p *Plan) Run(ctx context.Context) (report Report, err error) {
 func (p *Plan) systems(row Row) []cluster.System {
 	measured, disabled := p.Holdfast, p.Holdfast
 	measured.NoSideDisk, disabled.NoSideDisk = row.noSideDisk, true
+	measured.DefaultDeny = row.defaultDeny
 	switch {
 	case row.besideDisabled:
 		return []cluster.System{measured, disabled}

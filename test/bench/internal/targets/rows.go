@@ -20,6 +20,7 @@ const (
 	PerSecond    Unit = "/s"
 	Seconds      Unit = "s"
 	Milliseconds Unit = "ms"
+	Megabytes    Unit = "MB"
 	Count        Unit = ""
 )
 
@@ -42,9 +43,10 @@ type Row struct {
 
 	measure func(context.Context, *Plan, *cluster.Cluster) (Sample, error)
 	// concurrent measures both systems at the same time. It is set for rows that mostly wait.
-	concurrent bool
-	storage    cluster.Storage
-	anyLeader  bool
+	concurrent  bool
+	storage     cluster.Storage
+	anyLeader   bool
+	defaultDeny bool // for Holdfast only
 	// noSideDisk measures Holdfast with failover disabled. besideDisabled uses Holdfast with failover disabled as the peer,
 	// instead of etcd.
 	noSideDisk, besideDisabled bool
@@ -76,7 +78,11 @@ func Rows() []Row {
 		},
 		{
 			Name: "zone-throughput", Title: "writes, 64 clients", Topology: cluster.Zones,
-			Unit: PerSecond, Target: Target{Bound: 1.7, AtLeast: true, Relative: true}, measure: throughput(64, smallValue),
+			Unit: PerSecond, Target: Target{Bound: 3, AtLeast: true, Relative: true}, measure: throughput(64, smallValue), defaultDeny: true,
+		},
+		{
+			Name: "zone-memory", Title: "resident memory of a server, 100,000 keys of 1 KB", Topology: cluster.Zones,
+			Unit: Megabytes, Target: Target{Bound: 1, Relative: true}, measure: memory, defaultDeny: true,
 		},
 		{
 			Name: "kill", Title: "time without writes after the leader is killed", Topology: cluster.Regions,

@@ -60,6 +60,20 @@ func throughput(clients, valueSize int) func(context.Context, *Plan, *cluster.Cl
 	}
 }
 
+func memory(ctx context.Context, _ *Plan, c *cluster.Cluster) (Sample, error) {
+	spec := load.Spec{Operation: load.Fill, Clients: cluster.Connections, ValueSize: 1000, Keys: 100_000, Timeout: writeTimeout}
+	r, err := load.Run(ctx, spec, func(int) load.Client { return c.Client(cluster.A) })
+	if err != nil {
+		return Sample{}, err
+	}
+	resident, err := c.Resident()
+	s := Sample{Value: float64(resident) / 1e6}
+	if r.Errors > 0 {
+		s.Failure = fmt.Sprintf("%d writes failed: %s", r.Errors, r.FirstError)
+	}
+	return s, err
+}
+
 // lag runs three times as long as other rows, because a follower that cannot keep up falls behind gradually.
 func lag(ctx context.Context, p *Plan, c *cluster.Cluster) (Sample, error) {
 	w, err := startWriter(ctx, p, c, 2000, cluster.A)

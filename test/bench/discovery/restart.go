@@ -1,0 +1,121 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/cgroup"
+)
+
+var (
+	serverQuota    = figure{"CPU quota of a server", perSecondCPU}
+	firstWrite     = figure{"time to the first write", millis}
+	newTerms       = figure{"elections", count}
+	newConnections = figure{"new connections per node", count}
+)
+
+const (
+	// quotaUsed is the share of its quota that the busiest server needs for the waiting fleet.
+	quotaUsed = 2.0 / 3
+	// minQuota keeps the start of a process from dominating the result, in CPUs.
+	minQuota = 0.1
+)
+
+// keyWatchRestart kills all servers under a fleet, and starts them with a CPU quota that the fleet fitted.
+func keyWatchRestart(ctx context.Context, t *trial) error {
+	if err := cgroup.Check(); err != nil {
+		return fmt.Errorf("%w: it needs root: %w", errUnsupported, err)
+	}
+	return t.withKeyFleet(ctx, len(t.clients)+t.size.hosts(), watchesPerNode, func(f *keyFleet) error {
+		_, err := f.connect(ctx)
+		if err != nil {
+			return err
+		}
+		cpus := minQuota
+		for _, n := range t.servers {
+			cpus = max(cpus, t.background[n].cpu/1e3/quotaUsed)
+		}
+		t.record(serverQuota, 1e3*cpus)
+		for _, n := range t.servers {
+			n.quota, err = cgroup.New(t.system.Name()+"-"+n.name, cpus)
+			if err != nil {
+				return err
+			}
+		}
+		termBefore, termErr := t.term(ctx)
+		acceptedBefore, err := acceptedConnections()
+		if err := errors.Join(termErr, err); err != nil {
+			return err
+		}
+		failed := f.restartServers(ctx)
+		accepted, err := acceptedConnections()
+		if err != nil {
+			return errors.Join(failed, err)
+		}
+		t.record(newConnections, (accepted-acceptedBefore)/float64(f.started))
+		term, err := t.term(ctx)
+		if err == nil {
+			t.record(newTerms, float64(term-termBefore))
+		}
+		return errors.Join(failed, err)
+	})
+}
+
+// restartServers measures from the start of the servers until every node has received a later change.
+func (f *keyFleet) restartServers(ctx context.Context) error {
+	t := f.t
+	f.outage.Store(true)
+	for _, n := range t.servers {
+		n.Kill()
+	}
+	err := sleep(ctx, 10*t.duration)
+	start := time.Now()
+	for _, n := range t.servers {
+		err = errors.Join(err, t.launch(n))
+	}
+	if err != nil {
+		return err
+	}
+	err = t.setUp(ctx, t.servers[0], "/v1/kv/app/restarted", nil)
+	if err != nil {
+		return err
+	}
+	t.record(firstWrite, milliseconds(time.Since(start)))
+	profiled := t.saveProfiles(ctx, t.servers, cpuProfile(20*t.duration))
+	var last time.Time
+	err = t.await(ctx, "a change at every node", func(ctx context.Context) (err error) {
+		last, err = f.change(ctx, 0)
+		return err
+	})
+	if err == nil {
+		t.record(lastWatcher, milliseconds(last.Sub(start)))
+	}
+	return errors.Join(err, profiled(), sleep(ctx, 10*t.duration)) // later elections and connections count too
+}
+
+// acceptedConnections returns how many TCP connections the network namespace has accepted.
+func acceptedConnections() (float64, error) {
+	const file, counter = "/proc/net/snmp", "PassiveOpens"
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return 0, err
+	}
+	column := -1
+	for line := range strings.Lines(string(text)) { // a line of names precedes their values
+		fields := strings.Fields(line)
+		if column >= 0 && column < len(fields) {
+			return strconv.ParseFloat(fields[column], 64)
+		}
+		column = slices.Index(fields, counter)
+	}
+	return 0, fmt.Errorf("%s lacks %s", file, counter)
+}
