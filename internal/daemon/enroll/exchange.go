@@ -90,6 +90,9 @@ func (k *Keeper) connect(ctx context.Context, address string, t trust) (_ *tls.C
 		return conn, cas, nil
 	}
 	_ = raw.Close() // the handshake's error is returned
+	if enrollproto.IsBusy(err) {
+		err = &enrollproto.Refusal{Why: "it is busy", Next: "The node retries. If this lasts, give the servers more CPU time.", Temporary: true}
+	}
 	if errors.Is(err, errUntrusted) {
 		err = &enrollproto.Refusal{Why: err.Error() + ", so the token was not sent",
 			Next: fmt.Sprintf("Put the CA certificate of the cluster in %s, or correct retry_join.", k.opts.CAFile)}

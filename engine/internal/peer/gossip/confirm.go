@@ -249,6 +249,9 @@ func (q *inquiry) run(ctx context.Context, t *Trust) {
 		bound, cancel := context.WithTimeout(ctx, askTimeout)
 		s, err := t.Ask(bound, q.claim.Name, address)
 		cancel()
+		if errors.Is(err, ErrBusy) && !t.ServersOnly { // anyone can respond so, and no node refuses a server
+			err = errNoAddress
+		}
 		if err == nil && s.Address != "" && (s.Address != address || !slices.Contains([]Status{Alive, Left, Failed}, s.Status)) {
 			err = errNoAddress // another machine may forward the connection
 		}
@@ -320,14 +323,14 @@ func (r *record) confirm(q *inquiry) {
 	r.member, r.statement, r.confirmed, r.backoff = m, *s, true, 0
 }
 
-// inquire starts the inquiries that are due. Only listen calls it.
-func (p *Pool) inquire(ctx context.Context) {
+// inquire starts the inquiries that are due, which are all after a change of the revocations. Only listen calls it.
+func (p *Pool) inquire(ctx context.Context, revoked bool) {
 	if p.witness == nil {
 		return
 	}
 	p.memberSetMu.Lock()
 	defer p.memberSetMu.Unlock()
-	if p.reconfirm.Swap(false) {
+	if revoked {
 		p.witness.expire()
 	}
 	for _, q := range p.witness.due(time.Now(), p.savedAddress) {

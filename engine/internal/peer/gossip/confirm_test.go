@@ -189,3 +189,15 @@ func TestMassFailureIsConfirmedInOneRound(t *testing.T) {
 		t.Errorf("%d inquiries about %d failures", got, failed)
 	}
 }
+
+// Otherwise any TLS service at the address of a dead node could keep its locks.
+func TestServersDoNotBelieveThatANodeIsBusy(t *testing.T) {
+	ask := func(context.Context, string, string) (Statement, error) { return Statement{}, ErrBusy }
+	for _, clientNode := range []bool{false, true} {
+		q := inquiry{known: addressOf("x"), failure: true}
+		q.run(t.Context(), &Trust{Ask: ask, ServersOnly: clientNode})
+		if inconclusive(q.err) != clientNode {
+			t.Errorf("a client node asks: %t: %v", clientNode, q.err)
+		}
+	}
+}

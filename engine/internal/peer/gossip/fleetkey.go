@@ -59,11 +59,11 @@ func (i *issuer) name() string {
 	return i.mu.name
 }
 
-// review creates the first key, and replaces one that must no longer be used.
-func (i *issuer) review(now time.Time) {
+// review creates the first key, and replaces one that must no longer be used. revoked means that the revocations have changed.
+func (i *issuer) review(now time.Time, revoked bool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if now.Before(i.mu.next) {
+	if now.Before(i.mu.next) && !revoked {
 		return
 	}
 	i.mu.next = now.Add(time.Duration(len(i.mu.holders)) * reviewPerHolder)
@@ -88,9 +88,9 @@ func (p *Pool) StatementFor(conn net.Conn, node string) (Statement, error) {
 }
 
 // reviewFleetKeys keeps the key of a server current, or the keys of a client node. Only listen calls it.
-func (p *Pool) reviewFleetKeys() {
+func (p *Pool) reviewFleetKeys(revoked bool) {
 	if p.issuer != nil {
-		p.issuer.review(time.Now())
+		p.issuer.review(time.Now(), revoked)
 	}
 	if p.salt != "" {
 		p.memberSetMu.Lock()

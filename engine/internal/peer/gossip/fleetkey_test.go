@@ -126,7 +126,7 @@ func TestFleetKeyEnds(t *testing.T) {
 		replaced bool
 	}{
 		"a holder is revoked": {func(l *lan, _ *Pool) { l.revoked.Store("x", true) }, 3 * time.Second, true},
-		"it is too old":       {func(_ *lan, a *Pool) { a.issuer.review(time.Now().Add(fleetKeyLifetime)) }, 3 * time.Second, true},
+		"it is too old":       {func(_ *lan, a *Pool) { a.issuer.review(time.Now().Add(fleetKeyLifetime), false) }, 3 * time.Second, true},
 		"its server fails":    {func(_ *lan, a *Pool) { a.Close() }, 30 * time.Second, false},
 		"the CAs change before its server's failure is noticed": {func(l *lan, a *Pool) {
 			a.Close()

@@ -152,7 +152,7 @@ func Start(cfg Config) *Pool {
 		p.witness, p.inquiries = newWitness(&cfg), make(chan *inquiry)
 		if !cfg.Trust.ServersOnly {
 			p.issuer = new(issuer)
-			p.issuer.review(p.started)
+			p.issuer.review(p.started, false)
 		} else if cfg.Socket != nil {
 			p.salt = randomName()
 		}
@@ -319,8 +319,9 @@ func (p *Pool) listen(ctx context.Context) {
 	var earliest time.Time // of the next update
 	update := func() {
 		p.refreshMemberSet()
-		p.reviewFleetKeys()
-		p.inquire(ctx)
+		revoked := p.reconfirm.Swap(false)
+		p.reviewFleetKeys(revoked)
+		p.inquire(ctx, revoked)
 		p.releaseEvents()
 		p.announceTags()
 		p.expireReaped()

@@ -7,7 +7,6 @@ import (
 	"crypto/tls"
 	"errors"
 	"maps"
-	"net"
 	"runtime"
 	"slices"
 	"sync"
@@ -37,13 +36,6 @@ const (
 
 // ErrBusy means that a server has refused a handshake for lack of CPU time. That response is not authenticated.
 var ErrBusy = errors.New("the server is busy with the handshakes of other nodes")
-
-// isBusy recognizes the alert that package tls sends if GetConfigForClient fails. Its type is not exported.
-func isBusy(err error) bool {
-	const internalError tls.AlertError = 80
-	op, ok := errors.AsType[*net.OpError](err)
-	return ok && op.Op == "remote error" && op.Err.Error() == internalError.Error()
-}
 
 // A crowd decides which hosts may start a handshake. It is safe for concurrent use, and has no timer without callers.
 type crowd struct {
@@ -93,7 +85,7 @@ func (c *crowd) endProbe() {
 }
 
 // admits reports whether the server port continues with a handshake.
-func (m *Mux) admits(hello *tls.ClientHelloInfo) bool {
+func (m *Mux) admits(among *crowd, hello *tls.ClientHelloInfo) bool {
 	host := budget.Remote(hello.Conn.RemoteAddr().String())
 	if !m.isServer() || m.skipsQueue(host) || slices.Contains(hello.SupportedProtos, serverHint) {
 		return true
@@ -101,7 +93,7 @@ func (m *Mux) admits(hello *tls.ClientHelloInfo) bool {
 	m.mu.Lock()
 	queued := len(m.mu.conns) > m.handshakes.Size()/2
 	m.mu.Unlock()
-	return m.crowd.admit(host, queued, time.Now())
+	return among.admit(host, queued, time.Now())
 }
 
 // isServer reports whether WatchPaths has been called.

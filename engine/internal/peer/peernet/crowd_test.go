@@ -73,15 +73,19 @@ func TestBusyServerRefusesOnlyClientNodes(t *testing.T) {
 			}
 			return m
 		}
-		for _, fromServer := range []bool{false, true} {
-			busy, caller := start(true), start(fromServer)
-			busy.crowd.mu.late = time.Now()
+		for name, tc := range map[string]struct {
+			started bool
+			kind    Kind
+			refused bool
+		}{"a client node": {false, KindAPI, true}, "a server": {true, KindGossip, false}, "one without a cluster": {false, KindDiscovery, false}} {
+			busy, caller := start(true), start(tc.started)
+			busy.connecting.mu.late = time.Now()
 			for i := range 2 * minHostsPerSecond {
 				near, far := net.Pipe()
 				go func() { _ = tls.Server(remoteConn{far, hostOf(i)}, busy.listenerTLS()).Handshake() }()
-				_, err := caller.secure(t.Context(), near, "a", KindAPI)
-				if errors.Is(err, ErrBusy) != (!fromServer && i >= minHostsPerSecond) {
-					t.Errorf("caller %d, which is a server: %t: %v", i, fromServer, err)
+				_, err := caller.secure(t.Context(), near, "a", tc.kind)
+				if errors.Is(err, ErrBusy) != (tc.refused && i >= minHostsPerSecond) {
+					t.Errorf("caller %d, %s: %v", i, name, err)
 				}
 			}
 		}

@@ -74,9 +74,11 @@ type Mux struct {
 
 	handshakes, gossip *portlimit.Pool
 	gate               *cpugate.Gate
-	crowd              crowd
 	ledger             *budget.Ledger
 	wg                 sync.WaitGroup
+
+	// Enrollments count separately, because a node of an earlier release checks its certificate after every refusal.
+	connecting, enrolling crowd
 
 	ctx    context.Context // of paths and tunnels
 	cancel context.CancelFunc

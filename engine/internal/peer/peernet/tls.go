@@ -21,7 +21,8 @@ import (
 type Security interface {
 	// Server configures the listener of the server port. It admits only nodes of this cluster.
 	Server() *tls.Config
-	// Dial configures one connection to the named node, or to any node of the cluster if the name is empty.
+	// Dial configures one connection to the named node, or to any node of the cluster if the name is empty. Unless it has
+	// NextProtos, a busy server recognizes other servers only by their addresses.
 	Dial(node string) *tls.Config
 	// Node returns the name of the node at the other end of either kind of connection. An empty name means that its
 	// certificate is valid for any node.
@@ -60,12 +61,13 @@ func (m *Mux) secure(ctx context.Context, raw net.Conn, node string, kind Kind) 
 	s := m.security
 	roots := rootsOf(s)
 	cfg := fullRecords(s.Dial(node))
-	if cfg != nil && m.isServer() && len(cfg.NextProtos) > 0 { // a listener may refuse a caller that offers only the hint
+	server := m.isServer() || !kind.forClientNodes()     // it may still be looking for its cluster
+	if server && cfg != nil && len(cfg.NextProtos) > 0 { // a listener may refuse a caller that offers only the hint
 		cfg.NextProtos = append(slices.Clip(cfg.NextProtos), serverHint)
 	}
 	conn := &securedConn{tls.Client(raw, cfg), s, roots}
 	err := conn.HandshakeContext(ctx)
-	if isBusy(err) {
+	if enrollproto.IsBusy(err) {
 		err = ErrBusy
 	}
 	if err == nil && !kind.ofClientNodes() && !conn.MayServe() {
@@ -170,8 +172,11 @@ func (m *Mux) listenerTLS() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		switch {
 		case m.enrollment.Load() != nil && slices.Contains(hello.SupportedProtos, enrollproto.ALPN):
+			if !m.admits(&m.enrolling, hello) {
+				return nil, ErrBusy
+			}
 			return (*m.enrollment.Load()).TLS(), nil
-		case !m.admits(hello):
+		case !m.admits(&m.connecting, hello):
 			return nil, ErrBusy
 		case nodes.GetConfigForClient != nil:
 			chosen, err := nodes.GetConfigForClient(hello)

@@ -74,6 +74,9 @@ func (d *dialer) pause(addresses int, urgent bool, took time.Duration) time.Dura
 func (d *dialer) fail(err error) {
 	switch {
 	case errors.Is(err, peernet.ErrBusy):
+		if time.Now().Before(d.resume) { // a first attempt at another server
+			return
+		}
 		d.refusals++
 		pause := retry.Backoff{Min: minBusyPause, Max: calmAfter}.Delay(2*d.refusals - 1)
 		d.resume = time.Now().Add(jitter(pause))
