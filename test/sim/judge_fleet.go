@@ -23,8 +23,8 @@ const (
 	// reconnectTime is how long the nodes may take to be ready once all servers are.
 	reconnectTime = 10 * time.Second
 	// connectionsPerServer is how many connections a node may open to each server because of one event. When all restart, it may
-	// move to a server that has yet to stop, be refused after the handshake, and connect again before there is a leader.
-	connectionsPerServer = 3
+	// move to a server that has yet to stop, and connect again afterwards.
+	connectionsPerServer = 2
 	// handshakeBytes allows for a node that returns to its preferred server.
 	handshakeBytes = 8 << 10
 )
