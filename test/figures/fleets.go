@@ -68,7 +68,7 @@ type fleetTables []struct {
 var (
 	fleets      = fleetTables{{step: "keys", rows: keyWatchRows, takes: 18 * time.Minute, freshClusters: true}}
 	idle        = fleetTables{{step: "idle", rows: idleRows, takes: 3 * time.Minute, countsTraffic: true}}
-	restarts    = fleetTables{{step: "restart", rows: restartRows, takes: 10 * time.Minute, freshClusters: true, countsTraffic: true}}
+	restarts    = fleetTables{{step: "restart", rows: restartRows, takes: 18 * time.Minute, freshClusters: true, countsTraffic: true}}
 	deployments = fleetTables{
 		{step: "churn", rows: churnRows, takes: 5 * time.Minute},
 		{step: "quiet", rows: quietRows, takes: time.Minute},
