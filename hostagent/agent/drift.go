@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/agenttokens"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -98,6 +99,8 @@ func (d drift) problems() []agentapi.Problem {
 		if lines[o.File] == nil {
 			files = append(files, o.File)
 		}
+		o.Actual = freeform.Mask(o.Attribute, o.Actual)
+		o.Wanted = freeform.Mask(o.Attribute, o.Wanted)
 		lines[o.File] = append(lines[o.File], fmt.Sprintf("%s is %s instead of %s", o.Attribute, cmp.Or(o.Actual, "unset"), cmp.Or(o.Wanted, "unset")))
 	}
 	var all []agentapi.Problem
@@ -148,6 +151,8 @@ func (a *Agent) pendingEngine(ctx context.Context) []agentapi.Operation {
 	add := func(text string, changes []agentapi.Change) {
 		var lines []string
 		for _, c := range changes {
+			c.From = freeform.Mask(c.Attribute, c.From)
+			c.To = freeform.Mask(c.Attribute, c.To)
 			lines = append(lines, fmt.Sprintf("%s: %s → %s", c.Attribute, cmp.Or(c.From, "(nothing)"), cmp.Or(c.To, "(nothing)")))
 		}
 		if lines != nil {

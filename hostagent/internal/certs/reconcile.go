@@ -99,7 +99,7 @@ func due(spec *agentapi.Spec, held pki.Held, now time.Time) string {
 		return fmt.Sprintf("it is for %s, but should be for %s", strings.Join(have, ", "), strings.Join(want, ", "))
 	}
 	if held.Rotation != spec.TLS.Rotation {
-		return fmt.Sprintf("rotation is %q, but should be %q", held.Rotation, spec.TLS.Rotation)
+		return "rotation has changed"
 	}
 	if life := leaf.NotAfter.Sub(leaf.NotBefore); now.After(leaf.NotAfter.Add(-life/3)) && !pki.IsClientNode(leaf) { // a client node's certificate expires with its CA
 		return fmt.Sprintf("it expires at %s and is in the last third of its lifetime", leaf.NotAfter.UTC().Format(time.RFC3339))

@@ -79,7 +79,7 @@ func TestDue(t *testing.T) {
 		{"up to date", same, fresh, now, ""},
 		{"another host", spec(func(s *agentapi.Spec) { s.TLS.Hosts = []string{"db2.example.com"} }), fresh, now, "localhost, but should be for 10.0.0.1, 127.0.0.1, ::1, a, a."},
 		{"another address", spec(func(s *agentapi.Spec) { s.BindAddress = "10.0.0.2" }), fresh, now, "10.0.0.2"},
-		{"another rotation", spec(func(s *agentapi.Spec) { s.TLS.Rotation = "s" }), fresh, now, `rotation is "r", but should be "s"`},
+		{"another rotation", spec(func(s *agentapi.Spec) { s.TLS.Rotation = "s" }), fresh, now, "rotation has changed"},
 		{"two thirds", same, fresh, now.Add(2*third - time.Hour), ""},
 		{"the last third", same, fresh, now.Add(2*third + time.Hour), "last third"},
 		{"expired", same, hold(now.Add(pki.LeafLifetime + time.Hour)), now.Add(pki.LeafLifetime + time.Hour), "expired"},

@@ -4,8 +4,6 @@
 package plan
 
 import (
-	"crypto/sha256"
-	"fmt"
 	"slices"
 	"strings"
 
@@ -69,30 +67,4 @@ func BackendOnDisk(st agentapi.Status) string {
 	backends = slices.DeleteFunc(backends, func(b string) bool { return b == "" })
 	slices.Sort(backends)
 	return strings.Join(slices.Compact(backends), ", ")
-}
-
-// Changes formats attribute changes, one per line.
-func Changes(all []agentapi.Change) []string {
-	lines := []string{}
-	for _, c := range all {
-		if c.From == agentapi.Hidden && c.To == agentapi.Hidden {
-			lines = append(lines, c.Attribute+" differs")
-			continue
-		}
-		lines = append(lines, c.Attribute+": "+shown(c.From)+" → "+shown(c.To))
-	}
-	return lines
-}
-
-// shown formats a value for a single line. A long or multi-line value, such as a file's content, is replaced by its
-// size and digest.
-func shown(v string) string {
-	const room = 80
-	switch {
-	case v == "":
-		return "(nothing)"
-	case len(v) > room || strings.ContainsAny(v, "\r\n"):
-		return fmt.Sprintf("(%d bytes, sha256 %.6x…)", len(v), sha256.Sum256([]byte(v)))
-	}
-	return v
 }

@@ -154,7 +154,7 @@ func TestFor(t *testing.T) {
 		"an option that every agent reloads": {
 			both:   onlyA,
 			change: func(d *spec.Cluster) { d.Options.NodeMeta = map[string]string{"rack": "1"} },
-			want:   []string{"node a: spec: node_meta.rack: (nothing) → 1"},
+			want:   []string{"node a: spec: node_meta.rack: (nothing) → (a value)"},
 		},
 		"another binary": {
 			both:     onlyA,
@@ -170,12 +170,12 @@ func TestFor(t *testing.T) {
 		"backups to a directory change the unit": {
 			ssh: true, both: func(d *spec.Cluster) { onlyA(d); d.Backup = &options.Backup{Destination: "gs://bucket"} },
 			change: func(d *spec.Cluster) { d.Backup.Destination = "file:///mnt/backups" },
-			want:   []string{"node a: spec: backup.destination: gs://bucket → file:///mnt/backups", "node a: restart engine (its systemd unit changes)"},
+			want:   []string{"node a: spec: backup.destination differs", "node a: restart engine (its systemd unit changes)"},
 		},
 		"backups to another bucket": {
 			ssh: true, both: func(d *spec.Cluster) { onlyA(d); d.Backup = &options.Backup{Destination: "gs://bucket"} },
 			change: func(d *spec.Cluster) { d.Backup.Destination = "gs://other" },
-			want:   []string{"node a: spec: backup.destination: gs://bucket → gs://other"},
+			want:   []string{"node a: spec: backup.destination differs"},
 		},
 		"an edited unit": {
 			ssh: true,

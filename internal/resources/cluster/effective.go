@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
 )
 
 const (
@@ -134,7 +135,11 @@ func observed(n observe.Node, pending observe.Pending, want *agentapi.Spec, last
 		SpecDifferences: differences(st.Spec, want),
 		RestartRequired: plan.Changes(st.Engine.RestartRequired),
 		Pending:         last.Pending,
-		Overridden:      st.Engine.Overridden,
+		Overridden:      slices.Clone(st.Engine.Overridden),
+	}
+	for i, o := range e.Overridden {
+		e.Overridden[i].Actual = freeform.Mask(o.Attribute, o.Actual)
+		e.Overridden[i].Wanted = freeform.Mask(o.Attribute, o.Wanted)
 	}
 	if p, told := pending[n.Name]; told {
 		e.Pending = []string{}

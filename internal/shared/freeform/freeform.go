@@ -1,0 +1,27 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package freeform decides which values of a node's configuration may hold a secret. Terraform does not tell a provider which
+// values are sensitive, so the texts about changes show neither these nor their digests.
+package freeform
+
+import (
+	"regexp"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+)
+
+// plan.TestEveryTextIsClassified fails for a new attribute.
+var attributes = regexp.MustCompile(`^(` + strings.Join([]string{
+	`node_meta\.`, `http_config\.response_headers\.`, `log_sinks\..*\.address$`, `stores\..*\.attrs$`,
+	`backup\.destination$`, `tls\.rotation$`, `gossip_key_version$`, `dns_token_version$`,
+}, "|") + `)`)
+
+// Mask returns the value of an attribute, or agentapi.Hidden. An empty value stays empty.
+func Mask(attribute, value string) string {
+	if value != "" && attributes.MatchString(attribute) {
+		return agentapi.Hidden
+	}
+	return value
+}
