@@ -49,6 +49,26 @@ func platformOperations(l spec.Location, node string, steps []platform.Step) Ope
 	return ops
 }
 
+// platformNotices warns of the platform's steps that delete a machine or cannot be undone. Terraform counts them as an update in place.
+func (ops Operations) platformNotices() (all []problem.Error) {
+	steps := ops.Of(KindPlatform)
+	if deleted := steps.Where(func(o Operation) bool { return o.Effect == EffectReplace }); len(deleted) > 0 {
+		what := "This change may delete machines"
+		if slices.ContainsFunc(deleted, func(o Operation) bool { return !o.Conditional }) {
+			what = "This change deletes machines"
+		}
+		all = append(all, problem.Error{What: what,
+			Why:  strings.Join(deleted.Nodes(), ", ") + ": each gets a new machine, one at a time, and loses its boot disk and any local SSD",
+			Next: "Copy what other programs store there before you apply."})
+	}
+	if final := steps.Where(func(o Operation) bool { return o.Irreversible }); len(final) > 0 {
+		all = append(all, problem.Error{What: "This change cannot be undone",
+			Why:  cmp.Or(strings.Join(final.Nodes(), ", "), "the cluster") + ": disks are deleted or enlarged",
+			Next: "Review the steps that the plan marks in this way."})
+	}
+	return all
+}
+
 // PlatformOperations converts the platform's steps for all nodes.
 func PlatformOperations(l spec.Location, pending platform.Pending) Operations {
 	var ops Operations

@@ -62,3 +62,20 @@ func TestInterruptedReplacement(t *testing.T) {
 		}
 	}
 }
+
+func TestDestructiveStepsAreWarnings(t *testing.T) {
+	for want, step := range map[string]platform.Step{
+		"This change deletes machines":    {Impact: platform.Replaces},
+		"This change may delete machines": {Impact: platform.Replaces, Conditional: true},
+		"This change cannot be undone":    {Irreversible: true},
+		"":                                {Impact: platform.Stops},
+	} {
+		got := ""
+		for _, p := range PlatformOperations(spec.Location{}, platform.Pending{"a": {step}, "b": {step}}).Warnings(spec.Cluster{}) {
+			got += p.What
+		}
+		if got != want {
+			t.Errorf("%+v: got %q, want %q", step, got, want)
+		}
+	}
+}

@@ -92,9 +92,9 @@ func attributes(changes []agentapi.Change) []string {
 	return names
 }
 
-// Warnings returns the warnings about the upgrades, restarts and reboots among the operations.
+// Warnings returns the warnings about the deletions, upgrades, restarts and reboots among the operations.
 func (ops Operations) Warnings(want spec.Cluster) []problem.Error {
-	return append(ops.restartNotices(want), present(rebootNotice(want, ops))...)
+	return slices.Concat(ops.platformNotices(), ops.restartNotices(want), present(rebootNotice(want, ops)))
 }
 
 func (ops Operations) restartNotices(want spec.Cluster) []problem.Error {
@@ -109,7 +109,10 @@ func (ops Operations) restartNotices(want spec.Cluster) []problem.Error {
 	if slices.ContainsFunc(restarts, func(o Operation) bool { return !o.Conditional }) {
 		what = "This change restarts engines"
 	}
-	return []problem.Error{{What: what,
-		Why:  strings.Join(restarts.Nodes(), ", ") + ": one at a time, the leader last, each only while the others serve",
+	why := strings.Join(restarts.Nodes(), ", ") + ": one at a time, the leader last, each only while the others serve"
+	if slices.ContainsFunc(restarts, func(o Operation) bool { return want.Nodes[o.Node].Client }) {
+		why += ". Client nodes follow in batches"
+	}
+	return []problem.Error{{What: what, Why: why,
 		Next: "Clients see an election when the leader restarts; no acknowledged write is lost."}}
 }
