@@ -80,8 +80,11 @@ func (u Update) withSecretSteps(ops Operations) Operations {
 // Down reports whether the node is not a serving member of the cluster, for a reason of its own.
 func (n Node) Down() bool { return n.problem(health.Finding.NotReady) != "" }
 
-// maxClientBatch limits how many client nodes run their steps concurrently.
+// maxClientBatch limits how many client nodes restart or run their steps concurrently.
 const maxClientBatch = 16
+
+// ClientBatch returns the size of the next batch of client nodes. It doubles, so that a change that breaks them reaches few.
+func ClientBatch(done int) int { return min(done+1, maxClientBatch) }
 
 // NextToProvision returns the nodes that run their steps next. due are those that have steps to run, and clientsDone is the
 // number of client nodes on which this apply has run them.
@@ -98,7 +101,7 @@ func NextToProvision(nodes []Node, due []string, clientsDone int) []string {
 	var batch []string
 	for _, n := range nodes {
 		batch = append(batch, n.Name)
-		if !n.Client || suspect(n) || len(batch) == min(clientsDone+1, maxClientBatch) {
+		if !n.Client || suspect(n) || len(batch) == ClientBatch(clientsDone) {
 			break
 		}
 	}

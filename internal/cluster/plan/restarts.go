@@ -124,6 +124,7 @@ type Restart struct {
 	Why, Reasons []string // Node.Restart and Node.Reasons
 	Log, Convert string
 	ReadTime     time.Duration // Node.ReadTime
+	Client       bool          // Node.Client
 }
 
 func (s Restart) String() string { return s.Operation().String() }
@@ -138,7 +139,7 @@ func Restarts(nodes []Node) []Restart {
 	var steps []Restart
 	for _, n := range nodes {
 		if len(n.Restart) > 0 || n.Convert != "" {
-			steps = append(steps, Restart{Node: n.Name, Why: n.Restart, Reasons: n.Reasons, Log: n.Log, Convert: n.Convert, ReadTime: n.ReadTime})
+			steps = append(steps, Restart{Node: n.Name, Why: n.Restart, Reasons: n.Reasons, Log: n.Log, Convert: n.Convert, ReadTime: n.ReadTime, Client: n.Client})
 		}
 	}
 	return steps

@@ -4,8 +4,10 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
@@ -27,7 +29,7 @@ type engines interface {
 	Verification(node string) time.Duration
 }
 
-// restart restarts, one at a time, the engines whose configuration requires it.
+// restart restarts the engines whose configuration requires it: servers one at a time, and then client nodes in batches.
 func (w *Apply) restart(ctx context.Context) error {
 	return step.Run(ctx, restarts(w, w.Plan, func(s *step.Step, node string) {
 		s.Precondition = w.unlessSkipped(plan.MayStop, node)
@@ -36,8 +38,9 @@ func (w *Apply) restart(ctx context.Context) error {
 }
 
 // restarts returns a function that yields the next approved restart that is still needed. That function fails if only
-// unapproved restarts remain. The adjust functions may modify each step.
+// unapproved restarts remain. The adjust functions may modify each step of a single node.
 func restarts(all engines, approved plan.Operations, adjust ...func(s *step.Step, node string)) func(context.Context) (*step.Step, error) {
+	clientsDone := 0
 	return func(ctx context.Context) (*step.Step, error) {
 		nodes, err := all.Observe(ctx)
 		if err != nil {
@@ -50,6 +53,13 @@ func restarts(all engines, approved plan.Operations, adjust ...func(s *step.Step
 		first := todo[0]
 		if todo = slices.DeleteFunc(todo, func(r plan.Restart) bool { return !approved.Allows(r.Operation()) }); len(todo) == 0 {
 			return nil, plan.Stale(first.Operation())
+		}
+		if todo[0].Client { // so are the others
+			batch := todo[:min(len(todo), plan.ClientBatch(clientsDone))]
+			clientsDone += len(batch)
+			if len(batch) > 1 {
+				return restartClients(all, batch), nil
+			}
 		}
 		node := todo[0].Node
 		s := &step.Step{
@@ -68,6 +78,25 @@ func restarts(all engines, approved plan.Operations, adjust ...func(s *step.Step
 			amend(s, node)
 		}
 		return s, nil
+	}
+}
+
+// restartClients returns the step that restarts client nodes together. The cluster can do without them at any time.
+func restartClients(all engines, batch []plan.Restart) *step.Step {
+	var ops plan.Operations
+	for _, r := range batch {
+		ops = append(ops, r.Operation())
+	}
+	areBack := func(nodes []plan.Node, _ string) (why string) {
+		for _, r := range batch {
+			why = cmp.Or(why, plan.IsBack(nodes, r.Node))
+		}
+		return why
+	}
+	return &step.Step{
+		Text: strings.Join(ops.Lines(), "\n"),
+		Do:   func(ctx context.Context) error { return each(ctx, ops.Nodes(), all.Restart) },
+		Done: gate(all, areBack, ""),
 	}
 }
 

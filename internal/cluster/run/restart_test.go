@@ -7,6 +7,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -23,6 +25,7 @@ import (
 // The test fails if a restart leaves less than a majority of voters running.
 type simulated struct {
 	t       *testing.T
+	mu      sync.Mutex // serializes the restarts of a batch
 	nodes   []plan.Node
 	back    time.Duration        // time from a restart until the engine serves
 	never   string               // the node that does not come back
@@ -89,6 +92,8 @@ func (s *simulated) Hung(_ context.Context, name string) bool { return name == s
 func (s *simulated) Verification(string) time.Duration { return s.verify }
 
 func (s *simulated) Restart(_ context.Context, name string) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
 	if s.refuses != nil {
 		return s.refuses
 	}
@@ -306,6 +311,30 @@ func TestConversions(t *testing.T) {
 					t.Errorf("unexpected progress: %q", said)
 				}
 			})
+		})
+	}
+}
+
+func TestClientNodesRestartInBatches(t *testing.T) {
+	for broken, want := range map[string][]int{"": {1, 1, 1, 1, 1, 2, 4, 8, 11}, "web-c": {1, 1, 1, 1, 1, 2}} {
+		synctest.Test(t, func(t *testing.T) {
+			s := cluster(t)
+			s.never = broken
+			for c := 'a'; c <= 'z'; c++ {
+				s.nodes = append(s.nodes, plan.Node{Name: "web-" + string(c), Client: true, Running: true, Restart: []string{"x"}})
+			}
+			next := restarts(s, s.approved())
+			var rounds []int
+			err := step.Run(t.Context(), func(ctx context.Context) (*step.Step, error) {
+				round, err := next(ctx)
+				if round != nil {
+					rounds = append(rounds, strings.Count(round.Text, "restart engine"))
+				}
+				return round, err
+			}, step.Options{})
+			if (err != nil) != (broken != "") || !slices.Equal(rounds, want) {
+				t.Errorf("%q stays down: got the rounds %v and %v, want %v", broken, rounds, err, want)
+			}
 		})
 	}
 }
