@@ -98,6 +98,9 @@ func (v *validator) checkNodes() {
 			names = append(names, name)
 		}
 		for _, attribute := range slices.Sorted(maps.Keys(serverOnly)) {
+			if attribute == "voter" && (!v.Nodes[name].Voter || !v.known(at+".voter")) { // generated configuration has false
+				continue
+			}
 			if field := at + "." + attribute; v.Nodes[name].Client() && v.Set[field] {
 				v.refuse(field, "This attribute applies only to servers", fmt.Sprintf("%s is set, but %s.server is false: %s", field, at, serverOnly[attribute]),
 					"Remove it, or make the node a server.")
