@@ -20,8 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Only a cluster that was created from a snapshot has objects to adopt. An object is adopted if no client has changed it
-// since the restore, or if it already matches the configuration, because an interrupted apply may have written it.
+// Only a cluster that was created from a snapshot, or whose state was lost, has objects to adopt. An object is adopted if no client
+// has changed it since the restore, or if it already matches the configuration, because an interrupted apply may have written it.
 
 func (w *Where) object(kind, id string) env.Object {
 	return env.Object{ClusterID: w.ClusterID.ValueString(), Kind: kind, Name: id}
@@ -40,14 +40,14 @@ func warnOverwritten(kind, name string, ds *diag.Diagnostics) {
 // adopt adopts the existing policy or role that has the same name as m. It returns false if another client or resource
 // manages that object.
 func (r *object[M, T, P]) adopt(ctx context.Context, c *api.Client, m P, existing T, ds *diag.Diagnostics) (bool, error) {
-	setup, err := c.Setup(ctx)
+	restored, err := r.env.Adopted.Adoptable(ctx, c)
 	if err != nil {
 		return false, err
 	}
 	found, same := *m, r.matches(*m, existing)
 	P(&found).fromAPI(existing)
 	n, id := m.named(), P(&found).named().ID
-	if !r.adopts(setup.Restored, n.object(r.what, id.ValueString()), r.modifyIndex(existing), same) {
+	if !r.adopts(restored, n.object(r.what, id.ValueString()), r.modifyIndex(existing), same) {
 		return false, nil
 	}
 	if n.ID = id; same {
@@ -79,8 +79,8 @@ func (m token) sameLifetime(t *api.ACLToken) bool {
 // accessor and lifetime cannot be updated, so restored tokens that conflict in one of these are replaced. The parameter
 // named is true if the configuration specifies the accessor.
 func (r *Token) adopt(ctx context.Context, c *api.Client, m *token, want api.ACLToken, named bool, ds *diag.Diagnostics) (bool, error) {
-	setup, err := c.Setup(ctx)
-	if err != nil || setup.Restored == nil {
+	restored, err := r.env.Adopted.Adoptable(ctx, c)
+	if err != nil || restored == nil {
 		return false, err
 	}
 	conflicts, bySecret, err := conflictsOf(ctx, c, want)
@@ -89,7 +89,7 @@ func (r *Token) adopt(ctx context.Context, c *api.Client, m *token, want api.ACL
 	}
 	if t := &conflicts[0]; bySecret && (!named || strings.EqualFold(t.AccessorID, want.AccessorID)) && m.sameLifetime(t) {
 		same := m.sameRights(t)
-		if !r.adopts(setup.Restored, m.object("token", t.AccessorID), t.ModifyIndex, same) {
+		if !r.adopts(restored, m.object("token", t.AccessorID), t.ModifyIndex, same) {
 			return false, nil
 		}
 		if !named {
@@ -103,7 +103,7 @@ func (r *Token) adopt(ctx context.Context, c *api.Client, m *token, want api.ACL
 		return true, err
 	}
 	for _, t := range conflicts {
-		if !r.adopts(setup.Restored, m.object("token", t.AccessorID), t.ModifyIndex, false) {
+		if !r.adopts(restored, m.object("token", t.AccessorID), t.ModifyIndex, false) {
 			return false, nil
 		}
 	}

@@ -52,12 +52,12 @@ func (r *Token) createAnonymous(ctx context.Context, m *token, ds *diag.Diagnost
 			return err
 		}
 		if len(t.Policies)+len(t.Roles)+len(t.ServiceIdentities)+len(t.NodeIdentities)+len(t.TemplatedPolicies) > 0 {
-			setup, err := c.Setup(ctx)
+			restored, err := r.env.Adopted.Adoptable(ctx, c)
 			if err != nil {
 				return err
 			}
 			same := m.sameRights(&t)
-			if foreign = !r.adopts(setup.Restored, m.object("token", anonymousID), t.ModifyIndex, same); foreign {
+			if foreign = !r.adopts(restored, m.object("token", anonymousID), t.ModifyIndex, same); foreign {
 				return nil
 			}
 			if !same {

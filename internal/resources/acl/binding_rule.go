@@ -123,13 +123,13 @@ func (r *BindingRule) Create(ctx context.Context, req resource.CreateRequest, re
 		return
 	}
 	if err := r.do(ctx, &m.Where, func(ctx context.Context, c *api.Client) error {
-		setup, err := c.Setup(ctx)
+		restored, err := r.env.Adopted.Adoptable(ctx, c)
 		if err != nil {
 			return err
 		}
-		if setup.Restored != nil {
+		if restored != nil {
 			found, err := m.takeIdentical(ctx, c, func(is *api.ACLBindingRule) bool {
-				return r.adopts(setup.Restored, m.object(ruleKind, is.ID), is.ModifyIndex, false)
+				return r.adopts(restored, m.object(ruleKind, is.ID), is.ModifyIndex, r.env.Adopted.StateLost(ctx, c))
 			})
 			if found || err != nil {
 				return err

@@ -46,7 +46,7 @@ func (w *Where) target() env.Target {
 // attributes adds the attributes of Where to a resource's own.
 func attributes(own map[string]schema.Attribute) map[string]schema.Attribute {
 	own["location"] = schema.StringAttribute{
-		Optional: true, MarkdownDescription: "Location of the cluster: `holdfast_cluster.NAME.location`. Conflicts with `endpoints`.",
+		Optional: true, MarkdownDescription: env.TargetText,
 		Validators: []validator.String{env.LocationValidator(), stringvalidator.ConflictsWith(path.MatchRoot("endpoints"))},
 	}
 	const replaced = "Another cluster has policies and tokens of its own."
@@ -143,7 +143,7 @@ func (b *base) remove(ctx context.Context, w *Where, what string, ds *diag.Diagn
 	err := b.do(ctx, w, fn)
 	switch {
 	case err == nil, w.target().Gone(err):
-	case !env.Refused(err) && b.unprotected(ctx, w): // a destroy deletes the cluster's objects first, and must not fail on them
+	case !env.Refused(err) && b.env.TargetUnprotected(ctx, w.target()): // a destroy deletes the cluster's objects first, and must not fail on them
 		ds.Append(diags.Warning(problem.Error{What: "It was not deleted", Why: fmt.Sprintf("%s: %v", what, err),
 			Next: "It was removed from the state, because the cluster is not protected from deletion. If the cluster is not destroyed now, the permissions remain in effect when it runs again."}))
 	default:
@@ -151,16 +151,6 @@ func (b *base) remove(ctx context.Context, w *Where, what string, ds *diag.Diagn
 		p.Next = strings.TrimSpace(p.Next + " To stop managing it, remove it from the state: terraform state rm.")
 		ds.Append(diags.Error(p))
 	}
-}
-
-func (b *base) unprotected(ctx context.Context, w *Where) bool {
-	if w.Location.IsNull() {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
-	defer cancel()
-	l, err := env.LocationOf(nil, w.Location)
-	return err == nil && b.env.Unprotected(ctx, l)
 }
 
 // importObject resolves an import ID, calls fn to look up the object's name in that cluster, and records the cluster in the
@@ -172,16 +162,8 @@ func (b *base) importObject(ctx context.Context, req resource.ImportStateRequest
 		resp.Diagnostics.AddError(failed, err.Error())
 		return
 	}
-	w := Where{ClusterID: types.StringUnknown(), Endpoints: types.MapNull(types.StringType)}
-	switch {
-	case in.API:
-	case in.Endpoints == nil:
-		w.Location = types.StringValue(in.String())
-	default:
-		m, ds := types.MapValueFrom(ctx, types.StringType, b.env.NodeNames(ctx, in.Endpoints))
-		resp.Diagnostics.Append(ds...)
-		w.Endpoints = m
-	}
+	w := Where{ClusterID: types.StringUnknown()}
+	w.Location, w.Endpoints = b.env.ImportedTarget(ctx, in)
 	if err := b.do(ctx, &w, func(ctx context.Context, c *api.Client) error { return fn(ctx, c, in.Name) }); err != nil {
 		p := apiProblem(failed, err)
 		if errors.Is(err, api.ErrNoACL) {

@@ -72,6 +72,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		if len(refused) > 0 {
 			return
 		}
+		r.env.Adopted.MarkStateLost(w.ID)
 	}
 	w.First = !w.Adopted
 	w.Plan = plan.ForNew(w.Want)

@@ -28,6 +28,7 @@ const (
 	LocalText     = "The cluster on this machine: `holdfast_cluster.NAME.local`."
 	DirectoryText = "Absolute path of the cluster's directory."
 	LocationText  = "Location of the cluster, local or over SSH: `holdfast_cluster.NAME.location`. An alternative to `local`."
+	TargetText    = "Location of the cluster: `holdfast_cluster.NAME.location`. Conflicts with `endpoints`."
 	IDText        = "UUID that the cluster must have: `holdfast_cluster.NAME.id`. The reference makes Terraform create the cluster first, and any other cluster is rejected."
 	EndpointsText = "URLs of the nodes' HTTP APIs, keyed by any name: `holdfast_cluster.NAME.endpoints`. Requests use the certificate and token of the provider's `api`, " +
 		"and need no SSH. If a node does not respond, the next one is tried. Without `endpoints` and `location`, the provider's `api.endpoints` are used."

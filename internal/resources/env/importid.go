@@ -7,6 +7,9 @@ import (
 	"context"
 	"fmt"
 	"strings"
+	"time"
+
+	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -44,6 +47,19 @@ func ParseImportID(id, what string) (ImportID, error) {
 	return in, nil
 }
 
+// ImportedTarget returns the attributes "location" and "endpoints" for an import ID.
+func (e *Env) ImportedTarget(ctx context.Context, id ImportID) (location types.String, endpoints types.Map) {
+	endpoints = types.MapNull(types.StringType)
+	switch {
+	case id.API:
+	case id.Endpoints == nil:
+		location = types.StringValue(id.String())
+	default:
+		endpoints, _ = types.MapValueFrom(ctx, types.StringType, e.NodeNames(ctx, id.Endpoints)) // strings only
+	}
+	return location, endpoints
+}
+
 // NodeNames returns the endpoints of an import ID keyed by the names that the nodes report. An endpoint that does not
 // respond keeps its key.
 func (e *Env) NodeNames(ctx context.Context, endpoints map[string]string) map[string]string {
@@ -75,4 +91,16 @@ func (e *Env) Unprotected(ctx context.Context, l spec.Location) bool {
 		return err == nil && unseen != nil
 	}
 	return !hold.Protected
+}
+
+// TargetUnprotected is Unprotected for a target, after a request that may have used up the time of ctx. A cluster that is reached
+// directly counts as protected.
+func (e *Env) TargetUnprotected(ctx context.Context, t Target) bool {
+	if t.Direct() {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), 30*time.Second)
+	defer cancel()
+	l, err := LocationOf(t.Local, t.Location)
+	return err == nil && e.Unprotected(ctx, l)
 }

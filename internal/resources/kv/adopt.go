@@ -26,8 +26,8 @@ const (
 	overwrite                 // it was restored, with another value
 )
 
-// adoptionOf decides whether a resource may adopt an existing key. Only a cluster that was created from a snapshot has keys
-// to adopt. A key is adopted if no client has changed it since the restore, or if it already has the configured value,
+// adoptionOf decides whether a resource may adopt an existing key. The parameter restored is from
+// env.Adoptions.Adoptable. A key is adopted if no client has changed it since the restore, or if it already has the configured value,
 // because an interrupted apply may have written it.
 func adoptionOf(restored *api.Restored, m *model, pair api.KVPair) adoption {
 	value, err := m.bytes()
@@ -43,18 +43,17 @@ func adoptionOf(restored *api.Restored, m *model, pair api.KVPair) adoption {
 }
 
 func (m *model) object() env.Object {
-	return env.Object{ClusterID: m.ClusterID.ValueString(), Kind: "key in " + m.Partition.ValueString(), Name: m.Key.ValueString()}
+	return env.KeyObject(m.ClusterID.ValueString(), m.Partition.ValueString(), m.Key.ValueString())
 }
 
-// restored returns nil unless the key's cluster was created from a snapshot.
+// restored is env.Adoptions.Adoptable for the key's cluster.
 func (r *Resource) restored(ctx context.Context, m *model) (*api.Restored, error) {
 	c, err := r.client(ctx, m)
 	if err != nil {
 		return nil, err
 	}
 	defer c.Close()
-	setup, err := c.Setup(ctx)
-	return setup.Restored, err
+	return r.env.Adopted.Adoptable(ctx, c)
 }
 
 // writeOrAdopt is like write, but also replaces a version that came from the cluster's initial restore.

@@ -73,7 +73,8 @@ func (r *Resource) get(ctx context.Context, m *model) (api.KVPair, error) {
 	return pair, err
 }
 
-// write sets the key if its modify index is index (0 for a new key), and records the new index in m.
+// write sets the key if its modify index is index (0 for a new key), and records the new index in m. It does not write
+// an unchanged value, which could wake the key's watchers.
 func (r *Resource) write(ctx context.Context, m *model, index uint64) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
 	defer cancel()
@@ -87,6 +88,13 @@ func (r *Resource) write(ctx context.Context, m *model, index uint64) error {
 	}
 	defer c.Close()
 	key, flags := m.Key.ValueString(), uint64(m.Flags.ValueInt64())
+	if index != 0 {
+		pair, _, err := c.Get(ctx, key, m.read()) // the write reports an error
+		if err == nil && pair.ModifyIndex == index && bytes.Equal(pair.Value, value) && pair.Flags == flags {
+			m.ModifyIndex = types.Int64Value(int64(index))
+			return nil
+		}
+	}
 	ok, err := c.CAS(ctx, key, value, index, api.Write{Flags: flags, Partition: m.Partition.ValueString()})
 	if err != nil && !errors.Is(err, api.ErrOutcomeUnknown) && !unavailable(err) {
 		return err

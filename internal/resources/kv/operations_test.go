@@ -160,6 +160,14 @@ func TestWrite(t *testing.T) {
 			}
 		})
 	}
+	t.Run("an unchanged value is not sent", func(t *testing.T) {
+		e := &engine{refuse: http.StatusForbidden}
+		e.set(mine, 7)
+		m := e.at(t, mine)
+		if err := (&Resource{env: &env.Env{}}).write(t.Context(), m, 1); err != nil || m.ModifyIndex.ValueInt64() != 1 {
+			t.Errorf("the index is %v: %v", m.ModifyIndex, err)
+		}
+	})
 	t.Run("no leader", func(t *testing.T) {
 		e := &engine{refuse: http.StatusInternalServerError}
 		err := (&Resource{env: &env.Env{}}).write(t.Context(), e.at(t, mine), 0)

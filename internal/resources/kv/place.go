@@ -194,7 +194,7 @@ func (r *Resource) warnIfExists(ctx context.Context, req resource.ModifyPlanRequ
 	p := alreadyExists(m.Key.ValueString())
 	if restored, _ := r.restored(ctx, &m); adoptionOf(restored, &m, pair) != foreign { // the apply reports an error
 		p = problem.Error{Field: "key", What: "This change adopts an existing key",
-			Why: fmt.Sprintf("the restored cluster already has %q, which gets the configured value and is deleted with this resource", m.Key.ValueString())}
+			Why: fmt.Sprintf("the cluster already has %q, which gets the configured value and is deleted with this resource", m.Key.ValueString())}
 	}
 	resp.Diagnostics.Append(diags.Warning(p))
 }

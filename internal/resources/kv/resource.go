@@ -9,7 +9,7 @@
 // error. An unresponsive cluster causes only a warning during a refresh, so that a plan to repair the cluster can still
 // succeed.
 //
-// In a cluster that was created from a snapshot, a resource adopts its restored key (adopt.go).
+// In a cluster that was created from a snapshot, or whose state was lost, a resource adopts its key (adopt.go).
 package kv
 
 import (
@@ -89,7 +89,7 @@ func (r *Resource) failure(what string, m *model, err error) problem.Error {
 	return problem.From(what, r.env.Explain(m.target(), err), "")
 }
 
-// Create implements resource.Resource. An existing key is an error, unless it was restored.
+// Create implements resource.Resource. An existing key is an error, unless it can be adopted.
 func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var m model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
@@ -180,7 +180,7 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	case m.target().Gone(err): // the key was deleted with its cluster
 	case errors.Is(err, errConflict):
 		resp.Diagnostics.Append(diags.Error(changed(m.Key.ValueString())))
-	case err != nil && !env.Refused(err) && r.unprotected(ctx, &m): // a destroy deletes the cluster's keys first, and must not fail on them
+	case err != nil && !env.Refused(err) && r.env.TargetUnprotected(ctx, m.target()): // a destroy deletes the cluster's keys first, and must not fail on them
 		resp.Diagnostics.Append(diags.Warning(problem.Error{Field: "key", What: "The key was not deleted", Why: fmt.Sprintf("%s: %v", m.Key.ValueString(), err),
 			Next: "It was removed from the state, because the cluster is not protected from deletion. If the cluster is not destroyed now, the key still exists when it runs again."}))
 	case err != nil:
@@ -188,20 +188,6 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 		p.Next = strings.TrimSpace(p.Next + " To stop managing it, remove it from the state: terraform state rm.")
 		resp.Diagnostics.Append(diags.Error(p))
 	}
-}
-
-// unprotected reports whether the key's cluster may be deleted. See env.Env.Unprotected.
-func (r *Resource) unprotected(ctx context.Context, m *model) bool {
-	if m.target().Direct() {
-		return false
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), requestTimeout)
-	defer cancel()
-	l, err := env.LocationOf(m.Local, m.Location)
-	if err != nil {
-		return false
-	}
-	return r.env.Unprotected(ctx, l)
 }
 
 func changed(key string) problem.Error {
@@ -283,7 +269,7 @@ func (m *model) readWriteOnly(ctx context.Context, config tfsdk.Config, ds *diag
 	ds.Append(config.GetAttribute(ctx, path.Root("value_base64_wo"), &m.ValueBase64WO)...)
 }
 
-// keepValue makes an update write the stored value again unless value_wo_version has changed: an ephemeral value may be
+// keepValue makes an update keep the stored value unless value_wo_version has changed: an ephemeral value may be
 // different in every run. The update's check-and-set detects a concurrent write.
 func (r *Resource) keepValue(ctx context.Context, m, was *model) error {
 	if !m.writeOnly() || !m.ValueWOVersion.Equal(was.ValueWOVersion) {
