@@ -34,6 +34,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/image"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/kvdata"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/kvprefix"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/snapshot"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/stores"
 )
@@ -141,11 +142,11 @@ func (p *holdfast) Configure(ctx context.Context, req provider.ConfigureRequest,
 }
 
 func (p *holdfast) Resources(context.Context) []func() resource.Resource {
-	return []func() resource.Resource{cluster.New, image.New, kv.New, snapshot.New, acl.NewPolicy, acl.NewRole, acl.NewToken, acl.NewAuthMethod, acl.NewBindingRule, clientcert.New}
+	return []func() resource.Resource{cluster.New, image.New, kv.New, kvprefix.New, snapshot.New, acl.NewPolicy, acl.NewRole, acl.NewToken, acl.NewAuthMethod, acl.NewBindingRule, clientcert.New}
 }
 
 func (p *holdfast) EphemeralResources(context.Context) []func() ephemeral.EphemeralResource {
-	return []func() ephemeral.EphemeralResource{clientcert.NewEphemeral}
+	return []func() ephemeral.EphemeralResource{clientcert.NewEphemeral, acl.NewEphemeralToken}
 }
 
 func (p *holdfast) DataSources(context.Context) []func() datasource.DataSource {

@@ -51,6 +51,7 @@ func TestValues(t *testing.T) {
 			"nodes": {"a": {"zone": "us-east4-a"}, "b": {"zone": "us-west2-b"}, "c": {"zone": "us-central1-c"}}}`},
 		{"holdfast_cluster", `{"name": "orders", "local": {}, "nodes": {"a": {}, "b": {}, "c": {}}}`},
 		{"holdfast_kv", `{"local": {}, "key": "k", "value": "v"}`},
+		{"holdfast_kv_prefix", `{"location": "local:/srv/orders", "prefix": "k/"}`},
 		{"holdfast_acl_policy", `{"location": "local:/srv/orders", "name": "app", "rules": "key_prefix \"app/\" { policy = \"write\" }"}`},
 		{"holdfast_acl_auth_method", `{"location": "local:/srv/orders", "name": "ci", "config_json": "{}"}`},
 		{"holdfast_acl_binding_rule", `{"location": "local:/srv/orders", "auth_method": "ci", "bind_type": "role", "bind_name": "ops"}`},
@@ -172,6 +173,8 @@ func (v *values) object(attributes []*tfprotov6.SchemaAttribute, kind tftypes.Ob
 			all[a.Name] = tftypes.NewValue(of, elements)
 		case !ok && of.Is(tftypes.List{}):
 			all[a.Name] = tftypes.NewValue(of, []tftypes.Value{tftypes.NewValue(tftypes.String, v.sample(a.Name))})
+		case !ok && of.Is(tftypes.Map{}):
+			all[a.Name] = tftypes.NewValue(of, map[string]tftypes.Value{"k": tftypes.NewValue(tftypes.String, "v")})
 		case !ok && of.Is(tftypes.Number):
 			all[a.Name] = tftypes.NewValue(of, 8502)
 		case !ok:

@@ -50,7 +50,7 @@ func (r *Token) Schema(_ context.Context, _ resource.SchemaRequest, resp *resour
 			"description": schema.StringAttribute{Optional: true, Computed: true, Default: stringdefault.StaticString(""), MarkdownDescription: "Human-readable description."},
 			"roles":       names("Roles, by ID or name: `holdfast_acl_role.NAME.id`."),
 			"expiration_ttl": schema.StringAttribute{
-				Optional: true, Validators: []validator.String{ttl{}},
+				Optional: true, Validators: []validator.String{ttl{unset: "a token that never expires"}},
 				MarkdownDescription: "Lifetime of the token, at least `1m`; unlimited by default. After it expires, the plan warns and the apply creates the token again with the configured secret, so rotate that first. A change replaces the token.",
 				PlanModifiers: []planmodifier.String{stringplanmodifier.RequiresReplaceIf(func(_ context.Context, req planmodifier.StringRequest, resp *stringplanmodifier.RequiresReplaceIfFuncResponse) {
 					resp.RequiresReplace = req.PlanValue.IsUnknown() || !sameDuration(req.StateValue, req.PlanValue)
@@ -68,18 +68,18 @@ func sameDuration(a, b types.String) bool {
 }
 
 // ttl validates a token lifetime against the engine's limit.
-type ttl struct{}
+type ttl struct{ unset string } // what omitting the attribute means
 
 func (ttl) Description(context.Context) string         { return "a duration of at least 1m" }
 func (ttl) MarkdownDescription(context.Context) string { return "a duration of at least 1m" }
 
-func (ttl) ValidateString(_ context.Context, req validator.StringRequest, resp *validator.StringResponse) {
+func (v ttl) ValidateString(_ context.Context, req validator.StringRequest, resp *validator.StringResponse) {
 	if req.ConfigValue.IsNull() || req.ConfigValue.IsUnknown() {
 		return
 	}
 	text := req.ConfigValue.ValueString()
 	if d, err := time.ParseDuration(text); err != nil || d < minTTL {
-		resp.Diagnostics.AddAttributeError(req.Path, "Invalid time", fmt.Sprintf("%s = %q: write a number and a unit, at least 1m. Omit it for a token that never expires.", req.Path, text))
+		resp.Diagnostics.AddAttributeError(req.Path, "Invalid time", fmt.Sprintf("%s = %q: write a number and a unit, at least 1m. Omit it for %s.", req.Path, text, v.unset))
 	}
 }
 

@@ -19,8 +19,8 @@ import (
 
 // Limits of one prefix, which keep the result within what Terraform handles in a state.
 const (
-	maxKeys  = 10_000
-	maxBytes = 16 << 20
+	MaxKeys  = 10_000
+	MaxBytes = 16 << 20
 )
 
 // Prefix is the data source holdfast_kv_prefix.
@@ -64,7 +64,7 @@ func (d *Prefix) Read(ctx context.Context, req datasource.ReadRequest, resp *dat
 	}
 	var pairs []api.KVPair
 	d.read(ctx, m.Where, "The keys could not be read", &resp.Diagnostics, func(ctx context.Context, c *api.Client, how api.Read) (err error) {
-		pairs, err = list(ctx, c, m.Prefix.ValueString(), how)
+		pairs, err = List(ctx, c, m.Prefix.ValueString(), how)
 		return err
 	})
 	if resp.Diagnostics.HasError() {
@@ -78,21 +78,21 @@ func (d *Prefix) Read(ctx context.Context, req datasource.ReadRequest, resp *dat
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 }
 
-// list returns all keys with a prefix, or an error. A node omits the keys that the token may not read instead of refusing
+// List returns all keys with a prefix, or an error. A node omits the keys that the token may not read instead of refusing
 // the request, and such a partial result would make Terraform destroy whatever is derived from the missing keys.
-func list(ctx context.Context, c *api.Client, prefix string, how api.Read) ([]api.KVPair, error) {
+func List(ctx context.Context, c *api.Client, prefix string, how api.Read) ([]api.KVPair, error) {
 	if _, _, err := c.Get(ctx, prefix, how); err != nil && !errors.Is(err, api.ErrNotFound) {
 		return nil, err
 	}
 	tooLarge := func(have string) error {
 		return &problem.Error{Field: "prefix", What: "The prefix has too much data", Next: "Use a longer prefix.",
-			Why: fmt.Sprintf("%q has %s, and the limits are %d keys and %d MiB", prefix, have, maxKeys, maxBytes>>20)}
+			Why: fmt.Sprintf("%q has %s, and the limits are %d keys and %d MiB", prefix, have, MaxKeys, MaxBytes>>20)}
 	}
 	keys, _, err := c.Keys(ctx, prefix, "", how)
 	if err != nil {
 		return nil, err
 	}
-	if len(keys) > maxKeys {
+	if len(keys) > MaxKeys {
 		return nil, tooLarge(fmt.Sprintf("%d keys", len(keys)))
 	}
 	pairs, meta, err := c.List(ctx, prefix, how)
@@ -107,7 +107,7 @@ func list(ctx context.Context, c *api.Client, prefix string, how api.Read) ([]ap
 	for _, pair := range pairs {
 		size += len(pair.Value)
 	}
-	if size > maxBytes {
+	if size > MaxBytes {
 		return nil, tooLarge(fmt.Sprintf("%d bytes", size))
 	}
 	return pairs, nil

@@ -42,7 +42,7 @@ type Where struct {
 
 // attributes adds the attributes of Where to a data source's own.
 func attributes(own map[string]schema.Attribute) map[string]schema.Attribute {
-	own["location"] = schema.StringAttribute{Optional: true, MarkdownDescription: "Location of the cluster: `holdfast_cluster.NAME.location`. Conflicts with `endpoints`.",
+	own["location"] = schema.StringAttribute{Optional: true, MarkdownDescription: env.TargetText,
 		Validators: []validator.String{env.LocationValidator(), stringvalidator.ConflictsWith(path.MatchRoot("endpoints"))}}
 	own["cluster_id"] = schema.StringAttribute{Optional: true, MarkdownDescription: env.IDText + " With `location` only.",
 		Validators: []validator.String{env.IDValidator(), stringvalidator.AlsoRequires(path.MatchRoot("location"))}}

@@ -1,0 +1,4 @@
+# The cluster's location or endpoints, and the prefix.
+terraform import holdfast_kv_prefix.config 'local:/srv/holdfast#app/config/'
+# In another partition than the default one.
+terraform import holdfast_kv_prefix.config 'partition=p2:local:/srv/holdfast#app/config/'
