@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -61,7 +62,20 @@ resource "holdfast_kv_prefix" "many" {
 			t.Fatal(err)
 		}
 	}
+	expiring := func() int {
+		t.Helper()
+		tokens, err := c.ACLTokens(ctx)
+		all := len(tokens)
+		lasting := slices.DeleteFunc(tokens, func(token api.ACLToken) bool { return token.ExpirationTime != nil })
+		if err != nil || len(lasting) != 2 {
+			t.Fatalf("%d tokens do not expire, want the anonymous one and that of the example: %v", len(lasting), err)
+		}
+		return all - len(lasting)
+	}
 	expect(300, 3)
+	if n := expiring(); n > 0 {
+		t.Errorf("the apply has left %d tokens", n)
+	}
 
 	// Drift is reverted in one transaction, but only as the plan has shown it.
 	put("7", "\xff")
@@ -85,6 +99,7 @@ resource "holdfast_kv_prefix" "many" {
 		t.Fatal(out)
 	}
 	tf.requireOutput(tf.must(1, "apply", "-auto-approve"), "The prefix already has keys")
+	left := expiring() // by the failed applies
 	tf.must(0, "import", "holdfast_kv_prefix.many", "partition=default:http://"+s.nodes()["a"].Status.Engine.HTTPAddress+"#app/many/")
 	tf.must(0, "plan", "-detailed-exitcode")
 	configure(0)
@@ -100,8 +115,8 @@ resource "holdfast_kv_prefix" "many" {
 	if keys, _, err := c.Keys(ctx, "app/", "", api.Read{}); err != nil || len(keys) > 0 {
 		t.Errorf("these keys remain: %v, %v", keys, err)
 	}
-	if tokens, err := c.ACLTokens(ctx); err != nil || len(tokens) != 2 {
-		t.Errorf("got %d tokens, want the anonymous one and that of the example: %v", len(tokens), err)
+	if n := expiring(); n != left {
+		t.Errorf("successful runs have left %d tokens", n-left)
 	}
 	tf.must(0, "destroy", "-auto-approve")
 }

@@ -66,7 +66,7 @@ func (e *EphemeralToken) Metadata(_ context.Context, req ephemeral.MetadataReque
 // Schema implements ephemeral.EphemeralResource.
 func (e *EphemeralToken) Schema(_ context.Context, _ ephemeral.SchemaRequest, resp *ephemeral.SchemaResponse) {
 	resp.Schema = schema.Schema{
-		MarkdownDescription: "A new ACL token for each plan and apply, to configure a provider. It is deleted at the end of the run, and is never " +
+		MarkdownDescription: "A new ACL token for each plan and apply, to configure a provider. It is deleted at the end of a successful run, and is never " +
 			"stored in state or plan. Requires Terraform 1.10 or OpenTofu 1.11.",
 		Attributes: map[string]schema.Attribute{
 			"location": schema.StringAttribute{
@@ -85,7 +85,7 @@ func (e *EphemeralToken) Schema(_ context.Context, _ ephemeral.SchemaRequest, re
 			"roles":       schema.SetAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Roles, by ID or name."},
 			"expiration_ttl": schema.StringAttribute{
 				Optional: true, Validators: []validator.String{ttl{unset: defaultEphemeralTTL}},
-				MarkdownDescription: "Lifetime of the token, in case the run is killed. It must cover the whole apply. At least `1m`; default `" + defaultEphemeralTTL + "`.",
+				MarkdownDescription: "Lifetime of the token, in case the run fails or is killed. It must cover the whole apply. At least `1m`; default `" + defaultEphemeralTTL + "`.",
 			},
 			"accessor_id": schema.StringAttribute{Computed: true, MarkdownDescription: "UUID that identifies the token; not a secret."},
 			"secret_id":   schema.StringAttribute{Computed: true, Sensitive: true, MarkdownDescription: "The secret that clients send."},
