@@ -223,7 +223,7 @@ resource "holdfast_acl_token" "t" {
 	}
 	a.refused(withToken(expired), nil, "refused Terraform's token", "the token has expired", "to a valid token")
 	a.refused(withToken(a.token), nil, "lacks a permission", "acl:read", "Add the permission")
-	a.refused(withToken(reader), []string{"-target=holdfast_kv.password", "-var=password_version=3"}, "lacks a permission", "key:write")
+	a.refused(withToken(reader), []string{"-target=holdfast_kv.password", "-var=password_version=3", "-var=password=another"}, "lacks a permission", "key:write")
 	a.holds("orders/password", secondPassword)
 
 	old := a.connection
