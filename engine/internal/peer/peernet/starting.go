@@ -14,7 +14,7 @@ const startingWait = HandshakeTimeout - 500*time.Millisecond
 // awaitAPI delays a client node until a starting server serves it. Its handshake is complete by then, so a refusal would make
 // the whole fleet repeat that work at every server during the first election.
 func (m *Mux) awaitAPI(conn net.Conn, p *preamble) error {
-	if p.kind != KindAPI || m.servesAPI.Err() != nil {
+	if p.kind != KindAPI {
 		return nil
 	}
 	m.mu.Lock()
