@@ -21,12 +21,13 @@ type versions map[string]uint64
 func changes(current []api.KVPair, shown versions, want map[string]string) ([]api.TxnOp, error) {
 	var writes, deletions []api.TxnOp
 	missing := maps.Clone(want)
+	maps.DeleteFunc(missing, func(_, value string) bool { return value == binaryValue })
 	for _, pair := range current {
 		delete(missing, pair.Key)
 		value, wanted := want[pair.Key]
 		index, known := shown[pair.Key]
 		switch {
-		case wanted && value == string(pair.Value), !wanted && !known:
+		case wanted && value == string(pair.Value), value == binaryValue, !wanted && !known:
 		case index != pair.ModifyIndex:
 			return nil, &problem.Error{Field: "values", What: "Another client changed a key",
 				Why:  fmt.Sprintf("%q was written after the plan was created, and applying would discard that change", pair.Key),

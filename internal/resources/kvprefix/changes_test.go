@@ -11,6 +11,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/kvdata"
 )
@@ -30,6 +32,7 @@ func TestChanges(t *testing.T) {
 		"removed, but written meanwhile":  {versions{"k": 1}, nil, conflict},
 		"added, but written meanwhile":    {nil, map[string]string{"k": "new"}, conflict},
 		"written meanwhile as configured": {versions{"k": 1}, map[string]string{"k": "old"}, ""},
+		"ignored binary values":           {versions{"k": 2}, map[string]string{"k": binaryValue, "gone": binaryValue}, ""},
 		"never shown":                     {nil, nil, ""},
 	} {
 		ops, err := changes(current, tc.shown, tc.want)
@@ -87,5 +90,21 @@ func TestOversized(t *testing.T) {
 		if why := oversized(values); (why != "") != tc.refused {
 			t.Errorf("%+v: %q", tc, why)
 		}
+	}
+}
+
+// What a refresh shows needs no write, and is all deleted with a tainted resource.
+func TestShownKeysAreUnchanged(t *testing.T) {
+	var current []api.KVPair
+	for _, text := range []string{"", "a", `"a"`, "\u00e9", "e\u0301", `"e\u0301"`, "\xff"} {
+		current = append(current, api.KVPair{Key: "p/" + text, Value: []byte(text), ModifyIndex: 1})
+	}
+	m := model{Prefix: types.StringValue("p/")}
+	shown := m.show(current)
+	if ops, err := changes(current, shown, m.values()); err != nil || len(ops) > 0 {
+		t.Errorf("got the operations %+v, %v", ops, err)
+	}
+	if got := m.unchanged(current); len(got) != len(current) {
+		t.Errorf("only these keys are recognized: %v", got)
 	}
 }

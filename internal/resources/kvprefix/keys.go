@@ -6,15 +6,12 @@ package kvprefix
 import (
 	"context"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/types"
-	"golang.org/x/text/unicode/norm"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
@@ -24,12 +21,6 @@ import (
 
 // requestTimeout bounds the listing, and each transaction.
 const requestTimeout = 30 * time.Second
-
-// binaryValue stands for a value that the state cannot hold. No configuration may have it.
-const binaryValue = "(binary or unnormalized data)"
-
-// isText reports whether Terraform, which normalizes Unicode, keeps a string as it is.
-func isText(s string) bool { return utf8.ValidString(s) && norm.NFC.IsNormalString(s) }
 
 // withKeys calls use with a client of the cluster and the keys that the prefix has now.
 func (r *Resource) withKeys(ctx context.Context, m *model, use func(*api.Client, []api.KVPair) error) error {
@@ -79,15 +70,8 @@ func (m *model) write(ctx context.Context, c *api.Client, current []api.KVPair, 
 func (m *model) show(current []api.KVPair) versions {
 	values, shown := map[string]attr.Value{}, versions{}
 	for _, pair := range current {
-		value := string(pair.Value)
-		if !isText(value) {
-			value = binaryValue
-		}
 		name := strings.TrimPrefix(pair.Key, m.Prefix.ValueString())
-		if !isText(name) { // it would hide behind a similar name
-			name = strconv.QuoteToASCII(name)
-		}
-		values[name] = types.StringValue(value)
+		values[encodeName(name)] = types.StringValue(encodeValue(pair.Value))
 		shown[pair.Key] = pair.ModifyIndex
 	}
 	m.Values = types.MapValueMust(types.StringType, values)
@@ -98,7 +82,7 @@ func (m *model) show(current []api.KVPair) versions {
 func (m *model) unchanged(current []api.KVPair) versions {
 	values, found := m.values(), versions{}
 	for _, pair := range current {
-		if value, ok := values[pair.Key]; ok && value == string(pair.Value) {
+		if value, ok := values[pair.Key]; ok && value == encodeValue(pair.Value) {
 			found[pair.Key] = pair.ModifyIndex
 		}
 	}

@@ -45,6 +45,18 @@ func (r *Resource) Configure(_ context.Context, req resource.ConfigureRequest, r
 	r.env = env.Of(req.ProviderData, &resp.Diagnostics)
 }
 
+// ModifyPlan implements resource.ResourceWithModifyPlan: it refuses a resource without a cluster.
+func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	if req.Plan.Raw.IsNull() {
+		return
+	}
+	var m model
+	resp.Diagnostics.Append(req.Config.Get(ctx, &m)...)
+	if m.Location.IsNull() && m.Endpoints.IsNull() {
+		r.env.RequireEndpoints(&resp.Diagnostics)
+	}
+}
+
 // versionsKey holds the versions in the private state.
 const versionsKey = "versions"
 

@@ -50,7 +50,7 @@ func (m *model) values() map[string]string {
 	all := map[string]string{}
 	for name, element := range m.Values.Elements() {
 		value, _ := element.(types.String)
-		all[m.Prefix.ValueString()+name] = value.ValueString()
+		all[m.Prefix.ValueString()+decodeName(name)] = value.ValueString()
 	}
 	return all
 }

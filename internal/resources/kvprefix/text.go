@@ -1,0 +1,41 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package kvprefix
+
+import (
+	"strconv"
+	"unicode/utf8"
+
+	"golang.org/x/text/unicode/norm"
+)
+
+// Terraform holds only normalized Unicode, but other clients may write any bytes.
+
+// binaryValue stands for a value that the state cannot hold. It is never written, although ignore_changes can put it into a plan.
+const binaryValue = "(binary or unnormalized data)"
+
+func isText(s string) bool { return utf8.ValidString(s) && norm.NFC.IsNormalString(s) }
+
+func encodeValue(value []byte) string {
+	if !isText(string(value)) {
+		return binaryValue
+	}
+	return string(value)
+}
+
+// encodeName quotes a name that would otherwise be taken for another.
+func encodeName(name string) string {
+	if isText(name) && decodeName(name) == name {
+		return name
+	}
+	return strconv.QuoteToASCII(name)
+}
+
+// decodeName reverses encodeName.
+func decodeName(encoded string) string {
+	if name, err := strconv.Unquote(encoded); err == nil && encodeName(name) == encoded {
+		return name
+	}
+	return encoded
+}
