@@ -63,8 +63,8 @@ func (ops Operations) platformNotices() (all []problem.Error) {
 	}
 	if final := steps.Where(func(o Operation) bool { return o.Irreversible }); len(final) > 0 {
 		all = append(all, problem.Error{What: "This change cannot be undone",
-			Why:  cmp.Or(strings.Join(final.Nodes(), ", "), "the cluster") + ": disks are deleted or enlarged",
-			Next: "Review the steps that the plan marks in this way."})
+			Why:  strings.Join(final.Lines(), "\n"),
+			Next: "Review these steps before you apply."})
 	}
 	return all
 }
