@@ -67,7 +67,7 @@ func (e *EphemeralToken) Metadata(_ context.Context, req ephemeral.MetadataReque
 func (e *EphemeralToken) Schema(_ context.Context, _ ephemeral.SchemaRequest, resp *ephemeral.SchemaResponse) {
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "A new ACL token for each plan and apply, to configure a provider. It is deleted at the end of a successful run, and is never " +
-			"stored in state or plan. Requires Terraform 1.10 or OpenTofu 1.11.",
+			"stored in state or plan. Requires Terraform 1.10 or OpenTofu 1.11. OpenTofu 1.11.5 cannot run `-refresh-only` with it.",
 		Attributes: map[string]schema.Attribute{
 			"location": schema.StringAttribute{
 				Optional: true, MarkdownDescription: env.TargetText,
