@@ -51,9 +51,10 @@ type Status struct {
 	Memory   int64 // bytes that they occupy in memory
 	Budget   Budget
 
-	PrimaryErr  string // the primary's latest error; empty after a success
-	PrimaryFull bool   // that error is a lack of space
-	SideErr     string // the error of the journal in the open epoch
+	PrimaryErr     string // the primary's latest error; empty after a success
+	PrimaryFull    bool   // that error is a lack of space
+	PrimaryDamaged bool   // that error is a corrupt or unreadable file, which need not prevent writes
+	SideErr        string // the error of the journal in the open epoch
 }
 
 // Budget limits the data that the primary has not applied, in memory or on the side disk.
@@ -93,6 +94,7 @@ func (l *Log) Status() Status {
 		PrimaryErr: text(l.mu.primaryErr), SideErr: text(l.mu.sideErr),
 		PrimaryFull: errors.Is(l.mu.primaryErr, syscall.ENOSPC) || errors.Is(l.mu.primaryErr, syscall.EDQUOT),
 	}
+	s.PrimaryDamaged = errors.Is(l.mu.primaryErr, vfs.ErrCorrupt)
 	s.PrimaryCorrupt = errors.Is(l.mu.call.err, vfs.ErrCorrupt) && !l.mu.call.chore
 	if l.mu.hedge.concurrent() {
 		s.Hedge = 0

@@ -121,7 +121,7 @@ func (p *Repairer) diskHealthy() bool {
 	}
 	// A compaction that meets the damage is abandoned, but its error counts as a stall until the next write. In an idle cluster, only
 	// the repair's next round would cause that.
-	abandoned := c.WaitNS == 0 && p.r.Log().Status().PrimaryErr != ""
+	abandoned := c.WaitNS == 0 && c.SnapshotError == "" && p.r.Log().Status().PrimaryDamaged
 	return abandoned && p.opts.Findings.Oldest() != ""
 }
 
