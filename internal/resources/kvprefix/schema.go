@@ -66,7 +66,8 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 		MarkdownDescription: "All keys with a prefix. **A key that another client adds there appears in the plan, and the apply deletes it.** " +
 			"Creating the resource fails if the prefix has keys, unless it adopts them after a restore or a lost state. Import it instead.\n\n" +
 			"Only changed keys are written, in transactions of up to 128 keys and 512 KiB of JSON. A larger change is not atomic. " +
-			"If a key changes between plan and apply, the apply fails instead of overwriting or deleting it.",
+			"If a key changes between plan and apply, the apply fails instead of overwriting or deleting it. " +
+			"The replacement of a tainted resource does not notice that for binary values.",
 		Attributes: map[string]schema.Attribute{
 			"location": schema.StringAttribute{
 				Optional: true, MarkdownDescription: env.TargetText,
