@@ -9,6 +9,9 @@ import (
 	"net"
 )
 
+// ErrBusy means that a server has refused a handshake for lack of CPU time. That response is not authenticated.
+var ErrBusy = errors.New("the server is busy with the handshakes of other nodes")
+
 // IsBusy reports whether the server port has refused a handshake for lack of CPU time. That is the alert which package tls sends
 // if GetConfigForClient fails, and whose type is not exported.
 func IsBusy(err error) bool {

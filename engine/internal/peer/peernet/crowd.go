@@ -5,7 +5,6 @@ package peernet
 
 import (
 	"crypto/tls"
-	"errors"
 	"maps"
 	"runtime"
 	"slices"
@@ -13,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 )
 
 // After an outage, a whole fleet connects at once. The gate orders those handshakes, but cannot keep them and the requests that
@@ -34,8 +34,8 @@ const (
 	serverHint = "holdfast-server"
 )
 
-// ErrBusy means that a server has refused a handshake for lack of CPU time. That response is not authenticated.
-var ErrBusy = errors.New("the server is busy with the handshakes of other nodes")
+// ErrBusy is the error of Dial for such a refusal.
+var ErrBusy = enrollproto.ErrBusy
 
 // A crowd decides which hosts may start a handshake. It is safe for concurrent use, and has no timer without callers.
 type crowd struct {

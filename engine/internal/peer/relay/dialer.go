@@ -10,7 +10,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/sockerr"
 )
@@ -73,7 +73,7 @@ func (d *dialer) pause(addresses int, urgent bool, took time.Duration) time.Dura
 // fail records why an attempt has failed.
 func (d *dialer) fail(err error) {
 	switch {
-	case errors.Is(err, peernet.ErrBusy):
+	case errors.Is(err, enrollproto.ErrBusy):
 		if time.Now().Before(d.resume) { // a first attempt at another server
 			return
 		}

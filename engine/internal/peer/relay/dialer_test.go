@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 )
 
 func TestDialPause(t *testing.T) {
@@ -188,4 +188,4 @@ func TestHurrySearchesPastASilentServer(t *testing.T) {
 	}
 }
 
-func busy(*http.Request) (*http.Response, error) { return nil, peernet.ErrBusy }
+func busy(*http.Request) (*http.Response, error) { return nil, enrollproto.ErrBusy }
