@@ -30,7 +30,7 @@ type Holdfast struct {
 }
 
 // token is arbitrary, because the cluster is in its own network namespaces.
-const token = "0b0e4c1e-6d9b-4a52-9d0c-6b1f0c6e7a11" //nolint:gosec // see above
+const token = "0b0e4c1e-6d9b-4a52-9d0c-6b1f0c6e7a11"
 
 // Connections is the size of the connection pool of a Holdfast client. etcd's client multiplexes one connection.
 const Connections = 64
