@@ -57,7 +57,8 @@ func (r *Token) createAnonymous(ctx context.Context, m *token, ds *diag.Diagnost
 				return err
 			}
 			same := m.sameRights(&t)
-			if foreign = !r.adopts(restored, m.object("token", anonymousID), t.ModifyIndex, same); foreign {
+			foreign = !r.adopts(restored, m.object("token", anonymousID), t.ModifyIndex, same)
+			if foreign {
 				return nil
 			}
 			if !same {
