@@ -52,7 +52,7 @@ func TestAccDrain(t *testing.T) {
 		}, {
 			Config: cfg(balancer, "example"),
 			Check: resource.ComposeAggregateTestCheckFunc(logged("agent.drain, stopping: signal"),
-				resource.TestCheckTypeSetElemAttr(address, "planned_operations.*", "node a: restart engine (domain: consul → example), after draining it for 200ms")),
+				resource.TestCheckTypeSetElemAttr(address, "planned_operations.*", "nodes a, b, c: restart engine (domain: consul → example), after draining it for 200ms")),
 		}},
 	})
 }

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/planned"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
@@ -45,10 +46,11 @@ log = { level = "debug" }`},
 		out := tf.must(0, "apply", "-auto-approve")
 		tf.reported(planned)
 		before, after, _ := strings.Cut(out, "Modifying...")
-		if strings.Contains(before, `- "node `) {
+		if strings.Contains(before, `- "node`) {
 			t.Errorf("the plan shows steps of the previous apply:\n%s", before)
 		}
-		if !strings.Contains(after, "Warning: This change") || strings.Contains(after, " will ") { // -auto-approve prints the plan's warnings last
+		irreversible := strings.Contains(before, "(cannot be undone)")
+		if strings.Contains(after, "Warning: This change") != irreversible || strings.Contains(after, " will ") { // -auto-approve prints the plan's warnings last
 			t.Errorf("the warnings must be true after the work too:\n%s", out)
 		}
 	}
@@ -79,7 +81,8 @@ func (tf *workdir) testSavedPlans() {
 		t.Errorf("the stale plan changed the log level to %q", level)
 	}
 
-	tf.planned()
+	tf.configureNodes("nodes = { a = {}, b = {}, c = { voter = false } }", `raft_logstore = { backend = "boltdb", disable_log_cache = true }`)
+	tf.requireOutput(tf.must(0, "plan", "-out=planned"), "Warning: This change")
 	tf.killPart("b", true) // starting an agent stops no server, so the plan stays valid
 	if out := tf.must(0, "apply", "planned"); strings.Contains(out, "Warning: This change") {
 		t.Errorf("the apply repeats the warnings of its plan:\n%s", out)
@@ -212,7 +215,7 @@ func (tf *workdir) planned() []string {
 			steps = append(steps, fmt.Sprint(line))
 		}
 	}
-	return steps
+	return planned.PerNode(steps)
 }
 
 // reported checks that the last apply reported each planned step, with the phases in order. The order within a phase

@@ -33,6 +33,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/guests"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/iap"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/world"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/planned"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
@@ -272,7 +273,7 @@ func nightly(t *testing.T) {
 // plan returns the output of terraform plan, which must find changes.
 func (c *cloud) plan() string {
 	c.t.Helper()
-	return c.tf.Must(c.t, 2, "plan", "-detailed-exitcode", "-input=false")
+	return planned.Expand(c.tf.Must(c.t, 2, "plan", "-detailed-exitcode", "-input=false"))
 }
 
 // done waits for an operation.

@@ -193,7 +193,7 @@ func (c *cloud) testImage(t *testing.T) {
 		before[node] = c.instance(node).GetId()
 	}
 	c.configure("image", "projects/debian-cloud/global/images/debian-12-bookworm-v20260210")
-	if out := c.plan(); strings.Count(out, "delete machine "+c.name) != 3 {
+	if out := c.plan(); strings.Count(out, "delete machine "+c.name) != 2*3 { // in the steps and in the warning
 		t.Errorf("the plan:\n%s", out)
 	}
 	c.tf.Apply(t)

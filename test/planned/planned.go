@@ -29,6 +29,7 @@ type Events struct {
 // Check returns an error for each stop, restart, replacement or removal that the steps do not show. If the apply succeeded,
 // it also returns an error for each such event that the steps announce but that did not happen.
 func Check(steps []string, happened map[string]Events, succeeded bool) error {
+	steps = PerNode(steps)
 	var errs []error
 	for _, node := range slices.Sorted(maps.Keys(happened)) {
 		says := func(phrases ...string) bool {
@@ -69,7 +70,29 @@ func Check(steps []string, happened map[string]Events, succeeded bool) error {
 	return errors.Join(errs...)
 }
 
-var printedStep = regexp.MustCompile(`(?m)^\s+(?:\+ |~ ".*" -> )?"(node .*)",$`)
+var sharedStep = regexp.MustCompile(`^(.*?)\bnodes ((?:[\w.-]+, )+[\w.-]+): (.*)$`)
+
+// PerNode repeats each line that has a step of several nodes for each of them: "nodes a, b: stop machine x-*" becomes
+// "node a: stop machine x-a" and "node b: stop machine x-b".
+func PerNode(lines []string) []string {
+	var all []string
+	for _, line := range lines {
+		match := sharedStep.FindStringSubmatch(line)
+		if match == nil {
+			all = append(all, line)
+			continue
+		}
+		for node := range strings.SplitSeq(match[2], ", ") {
+			all = append(all, match[1]+"node "+node+": "+strings.ReplaceAll(match[3], "-*", "-"+node))
+		}
+	}
+	return all
+}
+
+// Expand applies PerNode to the output of a command.
+func Expand(out string) string { return strings.Join(PerNode(strings.Split(out, "\n")), "\n") }
+
+var printedStep = regexp.MustCompile(`(?m)^\s+(?:\+ |~ ".*" -> )?"(nodes? .*)",$`)
 
 // Steps returns the planned steps of an apply, given its output (out) and its state file. It needs both: the state has the
 // steps even if the plan was saved or partly unknown, and the output has them even if the apply was killed.

@@ -18,6 +18,8 @@ func TestCheck(t *testing.T) {
 		succeeded, ok bool
 	}{
 		{"a planned restart", restart, once, true, true},
+		{"a restart of several nodes", "nodes a, b: restart engine (x)", once, true, true},
+		{"a restart of other nodes", "nodes aa, b: restart engine (x)", once, false, false},
 		{"a restart of another node", "node b: restart engine (x)", once, false, false},
 		{"a restart for a spec change", "node a: spec: log.level: info → debug", once, true, false},
 		{"two restarts for one", restart, Events{EngineStops: 2, EngineStarts: 2}, true, false},

@@ -147,13 +147,19 @@ func (b Baseline) node(n observe.Node, want *agentapi.Spec, pending agentapi.Pen
 		}
 	}
 	for _, o := range pending.Operations {
-		op := Operation{Kind: KindHost, Node: n.Name, Text: o.String()}
-		if o.Restart {
-			op.Reasons = []string{reasonUnit}
-		}
-		is.Pending = append(is.Pending, op)
+		is.Pending = append(is.Pending, hostOperation(n.Name, o))
 	}
 	return is
+}
+
+// hostOperation converts an operation of a node's agent. Released agents identify the wiping of a disk only by the text.
+func hostOperation(node string, o agentapi.Operation) Operation {
+	wipes := o.Part == agentapi.PartDisks && strings.HasPrefix(o.Text, "destroy ")
+	op := Operation{Kind: KindHost, Node: node, Text: o.String(), Irreversible: wipes}
+	if o.Restart {
+		op.Reasons = []string{reasonUnit}
+	}
+	return op
 }
 
 // Unmounted returns the disk that a change is about, if the change only means that the disk is not mounted. The platform

@@ -93,11 +93,11 @@ func missing(from, in map[string]spec.Node) []string {
 	return names
 }
 
-// Notices returns the warnings for a plan that changes an existing cluster. specs are the specs derived from want, for
-// the nodes whose machines are known.
+// Notices returns the warnings about the risks of a change that its operations do not show. specs are the specs derived
+// from want, for the nodes whose machines are known.
 func Notices(old, want spec.Cluster, known map[string]Known, specs map[string]*agentapi.Spec) []problem.Error {
-	all := append(spec.OptionNotices(old, want), present(joinNotice(old, want), leaveNotice(old, want), voteNotice(old, want),
-		moveNotice(old, want), ReplacementNotice(want, Replaced(old, want)), zoneNotice(old, want), localNotice(old, want), conversionNotice(want, known))...)
+	all := append(spec.OptionNotices(old, want), present(toleranceNotice(old, want),
+		ReplacementNotice(want, Replaced(old, want)), zoneNotice(old, want), localNotice(old, want))...)
 	if old.FailoverMode != want.FailoverMode {
 		all = append(all, OneDevice(want, known, specs)...)
 	}

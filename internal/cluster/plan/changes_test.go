@@ -164,26 +164,12 @@ func TestNotices(t *testing.T) {
 				}
 			},
 		},
-		"add two nodes": {change: func(d *spec.Cluster) { d.Nodes["d"], d.Nodes["e"] = d.Nodes["a"], d.Nodes["a"] },
-			want: []string{"d, e join the cluster, with their machines and disks:\n    1. they join without a vote, and copy the data\n    2. each votes once it has been caught up for 10 s\n5 voters survive the loss of 2; now it is 1."}},
-		"add a non-voter": {change: func(d *spec.Cluster) {
-			d.Nodes["d"] = d.Nodes["a"]
-			clustertest.SetNode(d, "d", func(n *spec.Node) { n.Voter = false })
-		}, want: []string{"    2. it remains a non-voter\n3 voters survive"}},
-		"add a voter and a non-voter": {change: func(d *spec.Cluster) {
-			d.Nodes["d"], d.Nodes["e"] = d.Nodes["a"], d.Nodes["a"]
-			clustertest.SetNode(d, "d", func(n *spec.Node) { n.Voter = false })
-		}, want: []string{"    2. each new voter (e) votes once it has been caught up for 10 s\n4 voters survive"}},
+		"add two nodes": {change: func(d *spec.Cluster) { d.Nodes["d"], d.Nodes["e"] = d.Nodes["a"], d.Nodes["a"] }},
 		"demote a voter": {change: func(d *spec.Cluster) { clustertest.SetNode(d, "b", func(n *spec.Node) { n.Voter = false }) },
-			want: []string{"  b becomes a non-voter, and transfers leadership\n2 voters survive the loss of 0; now it is 1."}},
+			want: []string{"2 voters survive the loss of 0; now it is 1."}},
 		"remove a node": {change: func(d *spec.Cluster) { delete(d.Nodes, "c") }, want: []string{"2 voters survive the loss of 0; now it is 1."}},
 		"remove two nodes": {change: func(d *spec.Cluster) { delete(d.Nodes, "b"); delete(d.Nodes, "c") },
-			want: []string{"\n1 voter survives the loss of 0; now it is 1."}},
-		"a log in the other backend": {now: func(now map[string]Known) {
-			setKnown(now, "a", func(k *Known) { k.Backend = "boltdb" })
-		}, want: []string{"  node a: its log is stored in boltdb, and this change copies it to wal\nOne server at a time"}},
-		"another backend for all": {change: func(d *spec.Cluster) { clustertest.SetBackend(d, "boltdb") },
-			want: []string{"  node a: its log is stored in wal, and this change copies it to boltdb\n  node b: its log is stored in wal, and this change copies it to boltdb\n  node c: "}},
+			want: []string{"1 voter survives the loss of 0; now it is 1."}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			old, want := clustertest.ThreeNodes(), clustertest.ThreeNodes()

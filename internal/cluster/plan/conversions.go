@@ -28,33 +28,6 @@ func Converts(want spec.Cluster, known map[string]Known) bool {
 	return len(conversions(want, known)) > 0
 }
 
-// conversionNotice returns the plan's warning about log conversions, or nil.
-func conversionNotice(want spec.Cluster, known map[string]Known) *problem.Error {
-	names := conversions(want, known)
-	if len(names) == 0 {
-		return nil
-	}
-	var lines []string
-	unverified := false
-	for _, name := range names {
-		to := want.Nodes[name].LogStore
-		lines = append(lines, fmt.Sprintf("  node %s: its log is stored in %s, and this change copies it to %s", name, known[name].Backend, to.Backend))
-		unverified = unverified || !to.Verification.Enabled
-	}
-	p := problem.Error{Field: "raft_logstore.backend", What: "This change converts logs",
-		Why: "Logs are copied to another backend:\n" + strings.Join(lines, "\n") + `
-One server at a time, the leader last, each only while the others serve:
-    1. it transfers leadership if it is the leader, and stops
-    2. its log and votes are copied, verified and swapped in, which takes about a second
-    3. it starts and catches up`,
-		Next: "While a server is down, a cluster of three cannot lose another one. To roll back, restore the previous backend setting and apply.",
-	}
-	if unverified {
-		p.Next += " With raft_logstore.verification.enabled = true, each new log is also verified before the next server follows."
-	}
-	return &p
-}
-
 // degraded refuses a backend change while a server is down or its disk is stalled, because the conversion would stop a
 // second server. A conversion that is pending from an earlier apply is not refused: the apply starts the stopped
 // engines, and converts the log once they serve.

@@ -26,19 +26,16 @@ func AgentWarnings(would observe.Pending, refused map[string]error) []problem.Er
 
 // DryRun returns AgentWarnings and a warning that lists the operations the agents would run. before lists the machine
 // operations that precede them.
-func DryRun(would observe.Pending, refused map[string]error, before []string) []problem.Error {
+func DryRun(would observe.Pending, refused map[string]error, before Operations) []problem.Error {
 	all := AgentWarnings(would, refused)
-	var lines []string
-	for _, l := range before {
-		lines = append(lines, "  "+l)
-	}
+	ops := slices.Clone(before)
 	for _, name := range slices.Sorted(maps.Keys(would)) {
 		for _, o := range would[name].Operations {
-			lines = append(lines, fmt.Sprintf("  node %s: %s", name, o))
+			ops = append(ops, hostOperation(name, o))
 		}
 	}
-	if len(lines) > 0 {
-		all = append(all, problem.Error{What: "This change modifies machines", Why: "This apply runs these operations on the machines:\n" + strings.Join(lines, "\n")})
+	if len(ops) > 0 {
+		all = append(all, problem.Error{What: "This change modifies machines", Why: "This apply runs these operations on the machines:\n" + ops.indented()})
 	}
 	return all
 }

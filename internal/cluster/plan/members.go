@@ -16,61 +16,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// joinNotice returns the plan's warning about joining servers, or nil.
-func joinNotice(old, want spec.Cluster) *problem.Error {
-	added := servers(want, missing(want.Nodes, old.Nodes))
-	if len(added) == 0 {
-		return nil
-	}
-	why := added[0] + " joins the cluster, with its machine and disks:\n    1. it joins without a vote, and copies the data\n    2. "
-	if len(added) > 1 {
-		why = strings.Join(added, ", ") + " join the cluster, with their machines and disks:\n    1. they join without a vote, and copy the data\n    2. "
-	}
-	why += promotion(added, want)
-	was, is := voters(old), voters(want)
-	p := problem.Error{Field: "nodes", What: "This change adds servers", Why: why + "\n" + tolerance(was, is) + " Clients are not affected."}
-	if is%2 == 0 && is > was {
-		p.Next = fmt.Sprintf("%d voters tolerate no more failures than %d: use an odd number.", is, is-1)
-	}
-	return &p
-}
-
-// promotion says which of the added servers will vote.
-func promotion(added []string, want spec.Cluster) string {
-	subject := "it"
-	if len(added) > 1 {
-		subject = "each"
-	}
-	voting := slices.DeleteFunc(slices.Clone(added), func(name string) bool { return !want.Nodes[name].Voter })
-	switch {
-	case len(voting) == 0:
-		return subject + " remains a non-voter"
-	case len(voting) < len(added):
-		subject = "each new voter (" + strings.Join(voting, ", ") + ")"
-	}
-	return subject + " votes once it has been caught up for 10 s"
-}
-
-// leaveNotice returns the plan's warning about leaving servers, or nil.
-func leaveNotice(old, want spec.Cluster) *problem.Error {
-	removed := servers(old, missing(old.Nodes, want.Nodes))
-	if len(removed) == 0 {
-		return nil
-	}
-	p := problem.Error{Field: "nodes", What: "This change removes servers and deletes their data", Why: fmt.Sprintf(`%s: one at a time, each only while the others serve:
-    1. its engine stops, after it has transferred leadership
-    2. the other servers, which have all its data, remove it from the cluster
-    3. its disks are deleted
-%s`, strings.Join(removed, ", "), tolerance(voters(old), voters(want)))}
-	if added := servers(want, missing(want.Nodes, old.Nodes)); len(added) > 0 {
-		p.Why += " No server leaves before the new ones (" + strings.Join(added, ", ") + ") have joined."
-	}
-	if want.HasOwnCA() {
-		p.Next = "A removed machine that still exists had the key of the cluster's CA: change tls.ca_rotation afterwards."
-	}
-	return &p
-}
-
 // NotErased warns that a node has left the cluster with the given ID, although its machine was not cleaned up. No later plan
 // knows the node, so this is the only reminder.
 func NotErased(id, name string, hasCAKey bool, cause error) problem.Error {
@@ -146,33 +91,19 @@ func MayRemove(nodes []Node, name string, excused []string) string {
 	return MayStop(counted, name)
 }
 
-// voteNotice returns the plan's warning about servers that are promoted or demoted, or nil.
-func voteNotice(old, want spec.Cluster) *problem.Error {
-	var lines []string
-	for _, name := range want.Names() {
-		was, there := old.Nodes[name]
-		switch is := want.Nodes[name].Voter; {
-		case !there || was.Voter == is || was.Client != want.Nodes[name].Client:
-		case is:
-			lines = append(lines, "  "+name+" becomes a voter once it has been caught up for 10 s")
-		default:
-			lines = append(lines, "  "+name+" becomes a non-voter, and transfers leadership")
-		}
-	}
-	if len(lines) == 0 {
+// toleranceNotice returns the plan's warning that the cluster will survive fewer failures, or nil.
+func toleranceNotice(old, want spec.Cluster) *problem.Error {
+	was := (voters(old) - 1) / 2
+	is := (voters(want) - 1) / 2
+	if is >= was {
 		return nil
 	}
-	return &problem.Error{Field: "nodes", What: "This change alters the voters", Why: fmt.Sprintf("No engine is restarted:\n%s\n%s",
-		strings.Join(lines, "\n"), tolerance(voters(old), voters(want)))}
-}
-
-// tolerance returns the sentence that compares the failures tolerated before and after the number of voters changes.
-func tolerance(was, is int) string {
-	subject := fmt.Sprintf("%d voters survive", is)
-	if is == 1 {
+	subject := fmt.Sprintf("%d voters survive", voters(want))
+	if voters(want) == 1 {
 		subject = "1 voter survives"
 	}
-	return fmt.Sprintf("%s the loss of %d; now it is %d.", subject, (is-1)/2, (was-1)/2)
+	return &problem.Error{Field: "nodes", What: "This change lowers the failure tolerance",
+		Why: fmt.Sprintf("%s the loss of %d; now it is %d.", subject, is, was)}
 }
 
 func voters(d spec.Cluster) (n int) {

@@ -120,27 +120,6 @@ func Relocated(old, want spec.Cluster) []string {
 	return servers(want, slices.Compact(names))
 }
 
-// moveNotice returns the plan's warning about the nodes whose addresses change, or nil.
-func moveNotice(old, want spec.Cluster) *problem.Error {
-	replaced := Replaced(old, want)
-	names := slices.DeleteFunc(Moves(old, want), func(name string) bool { return slices.Contains(replaced, name) })
-	if len(names) == 0 {
-		return nil
-	}
-	var moves []string
-	for _, name := range names {
-		moves = append(moves, fmt.Sprintf("%s: %s → %s", name, old.Location.Machines[name].Cluster(), want.Location.Machines[name].Cluster()))
-	}
-	p := problem.Error{Field: "nodes." + names[0] + ".cluster_address", What: "A server moves to another address",
-		Why:  moves[0] + ". The server keeps its identity and data: its engine restarts at the new address while the others serve, and they find it without a restart.",
-		Next: "Clients that use the old address need the new one."}
-	if len(names) > 1 {
-		p.What = "Several nodes move to other addresses"
-		p.Why = strings.Join(moves, "; ") + ". They keep their identities and data. The cluster accepts writes once a majority of its voters runs at the new addresses."
-	}
-	return &p
-}
-
 // ReplacementNotice returns the plan's warning about the named nodes of d, whose machines another tool replaces or may replace.
 // It returns nil if no server is among them.
 func ReplacementNotice(d spec.Cluster, names []string) *problem.Error {

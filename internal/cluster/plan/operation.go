@@ -113,9 +113,11 @@ type Operation struct {
 	Conditional bool `json:"conditional,omitempty"`
 	// Irreversible is set if no later apply can undo the operation.
 	Irreversible bool `json:"irreversible,omitempty"`
+	// Machine is the name of the node's cloud machine, with which the names of its resources in Text start.
+	Machine string `json:"machine,omitempty"`
 }
 
-// String returns the line that plans and progress reports show.
+// String returns the line that progress reports show.
 func (o Operation) String() string {
 	if o.Node == "" {
 		return o.Description()

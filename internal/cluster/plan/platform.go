@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -32,6 +33,10 @@ func PlatformPrefix(l spec.Location) string {
 // platformOperations converts the platform's steps for one node. The steps during which the machine is down become one operation.
 func platformOperations(l spec.Location, node string, steps []platform.Step) Operations {
 	var ops Operations
+	machine := ""
+	if l.Project != "" && node != "" {
+		machine = model.InstanceName(l.Cluster, node)
+	}
 	down := -1 // the index of that operation
 	for _, s := range steps {
 		effect := effects[s.Impact]
@@ -44,29 +49,9 @@ func platformOperations(l spec.Location, node string, steps []platform.Step) Ope
 			down = len(ops)
 		}
 		ops = append(ops, Operation{Kind: cmp.Or(lateKinds[s.Impact], KindPlatform), Node: node, Text: PlatformPrefix(l) + s.Text, Effect: effect,
-			Conditional: s.Conditional, Irreversible: s.Irreversible})
+			Conditional: s.Conditional, Irreversible: s.Irreversible, Machine: machine})
 	}
 	return ops
-}
-
-// platformNotices warns of the platform's steps that delete a machine or cannot be undone. Terraform counts them as an update in place.
-func (ops Operations) platformNotices() (all []problem.Error) {
-	steps := ops.Of(KindPlatform)
-	if deleted := steps.Where(func(o Operation) bool { return o.Effect == EffectReplace }); len(deleted) > 0 {
-		what := "This change may delete machines"
-		if slices.ContainsFunc(deleted, func(o Operation) bool { return !o.Conditional }) {
-			what = "This change deletes machines"
-		}
-		all = append(all, problem.Error{What: what,
-			Why:  strings.Join(deleted.Nodes(), ", ") + ": each gets a new machine, one at a time, and loses its boot disk and any local SSD",
-			Next: "Copy what other programs store there before you apply."})
-	}
-	if final := steps.Where(func(o Operation) bool { return o.Irreversible }); len(final) > 0 {
-		all = append(all, problem.Error{What: "This change cannot be undone",
-			Why:  strings.Join(final.Lines(), "\n"),
-			Next: "Review these steps before you apply."})
-	}
-	return all
 }
 
 // PlatformOperations converts the platform's steps for all nodes.

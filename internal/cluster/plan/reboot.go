@@ -5,11 +5,9 @@ package plan
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // rebootOperations returns the reboot of a machine over SSH, if one is due. Compute Engine lists reboots among its own steps.
@@ -46,18 +44,4 @@ func PendingReboot(d spec.Cluster, name string, seen Observation) []string {
 		return []string{platform.RebootStep}
 	}
 	return nil
-}
-
-// rebootNotice returns the warning about the reboots among the operations, or nil.
-func rebootNotice(want spec.Cluster, ops Operations) *problem.Error {
-	names := ops.Of(KindReboot).Nodes()
-	if len(names) == 0 {
-		return nil
-	}
-	p := &problem.Error{What: "This change reboots machines", Why: strings.Join(names, ", ") + ": one at a time",
-		Next: "The other servers keep serving. Other processes on these machines are stopped too."}
-	if !KeepsQuorum(want.Voters(), 1) && slices.ContainsFunc(names, func(name string) bool { return want.Nodes[name].Voter }) {
-		p.Next = "The cluster is unavailable while a voter reboots, because it has fewer than three."
-	}
-	return p
 }

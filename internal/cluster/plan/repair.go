@@ -72,27 +72,23 @@ func replaced(old, want spec.Cluster) []string {
 	})
 }
 
-// RepairNotice returns the plan's warnings about newly set replace_store attributes. nodes is the current observation.
+// RepairNotice returns the plan's warnings about new values of replace_store that name no store. nodes is the current observation.
 func RepairNotice(old, want spec.Cluster, nodes observe.Nodes) []problem.Error {
 	var all []problem.Error
 	for _, name := range replaced(old, want) {
-		id, at := want.Nodes[name].ReplaceStore, "nodes."+name+".replace_store"
-		switch n := nodes[name]; {
-		case !n.Reachable(): // the apply starts the agent and checks again
-		case HasStore(n, id):
-			all = append(all, problem.Error{Field: at, What: "This change replaces a damaged store", Why: fmt.Sprintf(`The engine of %s is not running or is quarantined, and its store %s is discarded:
-    1. the other servers remove it from the cluster
-    2. its store is renamed, and kept next to the new one
-    3. the server rejoins, copies the data from the others, and votes once it has been caught up for 10 s`, name, id),
-				Next: "Until then, the cluster tolerates one server failure fewer. Replace the disk: one that has corrupted files will do so again."})
-		default:
-			var has []string
-			for _, s := range n.Status.Stores {
-				has = append(has, s.ID)
-			}
-			all = append(all, problem.Error{Field: at, What: "The store does not exist", Why: fmt.Sprintf("%s = %q, but node %s has %s", at, id, name, strings.Join(has, ", ")),
-				Next: "It was already replaced, or the ID is mistyped. Nothing is replaced."})
+		id := want.Nodes[name].ReplaceStore
+		n := nodes[name]
+		if !n.Reachable() || HasStore(n, id) { // the apply starts an unreachable agent, and checks again
+			continue
 		}
+		var has []string
+		for _, s := range n.Status.Stores {
+			has = append(has, s.ID)
+		}
+		at := "nodes." + name + ".replace_store"
+		all = append(all, problem.Error{Field: at, What: "The store does not exist",
+			Why:  fmt.Sprintf("%s names no store of node %s, which has %s", at, name, strings.Join(has, ", ")),
+			Next: "It was already replaced, or the ID is mistyped. Nothing is replaced."})
 	}
 	return all
 }

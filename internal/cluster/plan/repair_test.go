@@ -75,7 +75,7 @@ func TestRepairOnce(t *testing.T) {
 	if got := steps(old); !slices.Equal(got, []string{Replaces("b").String()}) || !slices.Equal(Repairs(want, nodes), []string{"b"}) {
 		t.Errorf("the steps are %v", got)
 	}
-	if all := RepairNotice(old, want, nodes); len(all) != 1 || !strings.Contains(all[0].Why, "its store old is discarded") {
+	if all := RepairNotice(old, want, nodes); len(all) > 0 {
 		t.Errorf("unexpected warnings: %v", all)
 	}
 	nodes["b"].Status.Stores[0].ID = "new"

@@ -12,7 +12,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // The reasons for a restart that are not attributes of the spec, as agents report them.
@@ -90,29 +89,4 @@ func attributes(changes []agentapi.Change) []string {
 		names = append(names, c.Attribute)
 	}
 	return names
-}
-
-// Warnings returns the warnings about the deletions, upgrades, restarts and reboots among the operations.
-func (ops Operations) Warnings(want spec.Cluster) []problem.Error {
-	return slices.Concat(ops.platformNotices(), ops.restartNotices(want), present(rebootNotice(want, ops)))
-}
-
-func (ops Operations) restartNotices(want spec.Cluster) []problem.Error {
-	if p := upgradeNotice(want, ops.Of(KindUpgrade)); p != nil {
-		return []problem.Error{*p} // the upgrade notice also describes the restarts
-	}
-	restarts := ops.Of(KindRestart)
-	if len(restarts) == 0 {
-		return nil
-	}
-	what := "This change may restart engines"
-	if slices.ContainsFunc(restarts, func(o Operation) bool { return !o.Conditional }) {
-		what = "This change restarts engines"
-	}
-	why := strings.Join(restarts.Nodes(), ", ") + ": one at a time, the leader last, each only while the others serve"
-	if slices.ContainsFunc(restarts, func(o Operation) bool { return want.Nodes[o.Node].Client }) {
-		why += ". Client nodes follow in batches"
-	}
-	return []problem.Error{{What: what, Why: why,
-		Next: "Clients see an election when the leader restarts; no acknowledged write is lost."}}
 }

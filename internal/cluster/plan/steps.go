@@ -47,7 +47,7 @@ func For(id string, old, want spec.Cluster, b Baseline) Operations {
 		ops = append(ops, Operation{Kind: KindRotateCA, Text: "certificates: replace the CA of the cluster", Irreversible: true})
 	}
 	for _, name := range leaving {
-		ops = append(ops, Leaves(name, old.Nodes[name].Client))
+		ops = append(ops, removes(old, want, name))
 	}
 	if !want.KeepLevel && (!b.LevelRaised || len(ops.Of(KindUpgrade)) > 0) {
 		ops = append(ops, RaisesLevel(observe.DefaultPartition))
@@ -82,8 +82,9 @@ func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []
 	if id := want.Nodes[name].ReplaceStore; id != "" && (slices.Contains(n.StoreIDs, id) || mayBeBlank && id != old.Nodes[name].ReplaceStore) {
 		add(Replaces(name))
 	}
-	for _, line := range Changes(changes) {
-		add(Operation{Kind: KindSpec, Text: specPrefix + line})
+	for i, line := range Changes(changes) {
+		leavesOwnCA := changes[i].Attribute == "tls.external_ca" && changes[i].From == ""
+		add(Operation{Kind: KindSpec, Text: specPrefix + line, Irreversible: leavesOwnCA})
 	}
 	if n.Responds {
 		ops = append(ops, n.Pending...)
@@ -169,6 +170,23 @@ func Leaves(name string, client bool) Operation {
 		return Operation{Kind: KindLeave, Node: name, Text: "leave the cluster", Effect: EffectRemove}
 	}
 	return Operation{Kind: KindLeave, Node: name, Text: "leave the cluster, and delete the disks", Effect: EffectRemove, Irreversible: true}
+}
+
+// removes is Leaves as a plan shows it. A summary is not chronological, so the text says what precedes the step.
+func removes(old, want spec.Cluster, name string) Operation {
+	client := old.Nodes[name].Client
+	o := Leaves(name, client)
+	switch {
+	case old.Cloud != nil && client:
+		o.Text += ", and delete the machine"
+		o.Irreversible = true
+	case old.Cloud != nil:
+		o.Text += " and the machine"
+	}
+	if !client && len(servers(want, missing(want.Nodes, old.Nodes))) > 0 {
+		o.Text += ", once the new servers have joined"
+	}
+	return o
 }
 
 // StartsEngine returns the operation that starts an engine.

@@ -72,7 +72,7 @@ func TestFor(t *testing.T) {
 		"one node joins and one leaves": {
 			change: func(d *spec.Cluster) { d.Nodes["d"] = d.Nodes["a"]; delete(d.Nodes, "c") },
 			want: []string{"node d: create, with the log in wal", "node d: join the cluster, copy its data, and vote",
-				"node c: leave the cluster, and delete the disks (cannot be undone)"},
+				"node c: leave the cluster, and delete the disks, once the new servers have joined (cannot be undone)"},
 		},
 		"a client joins": {change: withClient, want: []string{"node d: create, as a client", "node d: join the cluster as a client"}},
 		"a client restarts last": {
@@ -279,17 +279,4 @@ func stored(t *testing.T, b Baseline) (loaded Baseline) {
 		t.Fatal(err)
 	}
 	return loaded
-}
-
-func TestWarningForConditionalRestarts(t *testing.T) {
-	conditional := Operation{Kind: KindRestart, Node: "a", Conditional: true}
-	certain := Operation{Kind: KindRestart, Node: "b"}
-	for want, ops := range map[string]Operations{
-		"This change may restart engines": {conditional},
-		"This change restarts engines":    {conditional, certain},
-	} {
-		if got := ops.Warnings(spec.Cluster{}); len(got) != 1 || got[0].What != want {
-			t.Errorf("%v: got %v, want %q", ops, got, want)
-		}
-	}
 }

@@ -128,15 +128,14 @@ func (u Update) unknownNotice(ops Operations) *problem.Error {
 	if u.Want.Cloud != nil && u.Unknown.Any("gce.image", "gce.resource_manager_tags", "nodes.#") {
 		p.What = "All machines may be replaced"
 	}
-	if len(ops) > 0 {
-		lines = append(lines, "These steps follow from the known values:")
-	}
-	for _, o := range ops {
-		line := "  " + o.String()
+	marked := slices.Clone(ops)
+	for i, o := range ops {
 		if on := u.Unknown.Matching(o.inputs()...); len(on) > 0 {
-			line += " (depends on " + strings.Join(on, ", ") + ")"
+			marked[i].Text += " (depends on " + strings.Join(on, ", ") + ")"
 		}
-		lines = append(lines, line)
+	}
+	if len(marked) > 0 {
+		lines = append(lines, "These steps follow from the known values:", marked.indented())
 	}
 	p.Why = strings.Join(lines, "\n")
 	return &p

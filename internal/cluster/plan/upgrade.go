@@ -35,26 +35,6 @@ func Upgrade(st agentapi.Status, sum, version string) string {
 // IsUpgrade reports whether Upgrade produced the line.
 func IsUpgrade(line string) bool { return strings.HasPrefix(line, upgradePrefix) }
 
-// upgradeNotice returns the warning about operations that install another binary, which may be newer or older.
-func upgradeNotice(want spec.Cluster, upgrades Operations) *problem.Error {
-	if len(upgrades) == 0 {
-		return nil
-	}
-	steps := `
-    1. all agents get the new binary; engines keep serving
-    2. engines restart with it one at a time, the leader last, each only while the others serve. An engine that does not become healthy is rolled back to its previous binary, and the apply stops`
-	next := "To roll back before step 3, set binary to the previous version and apply. To skip step 3 for now, set rollout = { keep_level = true }."
-	if want.KeepLevel {
-		next = "Because rollout.keep_level is set, the data stays readable by the previous version. To roll back, set binary to the previous version and apply."
-	} else {
-		steps += "\n    3. new formats are allowed: from then on the previous version cannot open the data"
-	}
-	if want.BinaryVersion == "" && want.Binary == "" {
-		next += " To keep the installed version, set binary_version to it."
-	}
-	return &problem.Error{Field: "binary", What: "This change upgrades or downgrades engines", Why: "The binary on " + strings.Join(upgrades.Nodes(), ", ") + " differs from the configured one:" + steps, Next: next}
-}
-
 // Causes of the errors of CheckBinary and CheckConfiguration.
 var (
 	ErrBinaryTooOld = errors.New("the binary is too old for the cluster")

@@ -33,21 +33,6 @@ func TestUpgrade(t *testing.T) {
 	}
 }
 
-func TestUpgradeNotice(t *testing.T) {
-	want := spec.Cluster{Nodes: map[string]spec.Node{"a": {}, "b": {}}}
-	if p := upgradeNotice(want, nil); p != nil {
-		t.Errorf("%+v", p)
-	}
-	upgrades := Operations{{Kind: KindUpgrade, Node: "b"}}
-	if p := upgradeNotice(want, upgrades); p == nil || !strings.Contains(p.Why, "The binary on b differs") || !strings.Contains(p.Why, "3. new formats") {
-		t.Errorf("%+v", p)
-	}
-	want.KeepLevel = true
-	if p := upgradeNotice(want, upgrades); p == nil || strings.Contains(p.Why, "3. ") {
-		t.Errorf("%+v", p)
-	}
-}
-
 // 0.3.0 would refuse these options in a new spec, and ignore them in a stored one.
 func TestOptionsThatNeedARevision(t *testing.T) {
 	released := build.Support{Level: formatlevel.V11, Revision: build.RevisionObservers}

@@ -105,7 +105,7 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, c chang
 		}
 		r.checkPin(ctx, want, existingOf(ctx, was, resp.Private, ds), tolerance(old, want), ds)
 		if placed, ok := r.withZones(ctx, m.ID.ValueString(), want); ok {
-			m.PlannedOperations = listOf(ctx, plan.ForNew(placed).Lines(), ds)
+			m.PlannedOperations = listOf(ctx, plan.ForNew(placed).Summary(), ds)
 		}
 		warn(loss.notices(want), ds)
 	}
@@ -217,7 +217,7 @@ func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model.Cluster, 
 	m.Endpoints = types.MapValueMust(types.StringType, nil)
 	ds.Append(v.set(ctx, m)...)
 	if m.PlannedOperations.IsUnknown() {
-		m.PlannedOperations = listOf(ctx, w.Plan.Lines(), ds)
+		m.PlannedOperations = listOf(ctx, w.Plan.Summary(), ds)
 	}
 	ownership{OwnerID: mine.OwnerID}.save(ctx, resp.Private, ds)
 	ds.Append(resp.State.Set(ctx, m)...)

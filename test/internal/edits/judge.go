@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/planned"
 )
 
 // demands says which rules apply to an edit. They follow from the edits and faults, never from what the provider reports.
@@ -21,7 +23,7 @@ func judge(d demands, p Plan, o Outcome) error {
 		return fmt.Errorf("rule 1: the apply cost the quorum: %s", o.Outage)
 	}
 	for _, did := range o.Disruptions {
-		if !slices.ContainsFunc(p.Lines, did.listedBy) {
+		if !slices.ContainsFunc(planned.PerNode(p.Lines), did.listedBy) {
 			return fmt.Errorf("rule 2: the apply %s on node %s, which the plan did not list", did.Kind, did.Node)
 		}
 	}
