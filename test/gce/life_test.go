@@ -279,22 +279,19 @@ func TestGrow(t *testing.T) {
 	}
 }
 
-// testRefused checks that the plan rejects impossible changes, and that nothing is modified.
+// testRefused checks that the plan rejects or warns of impossible changes, and that nothing is modified.
 func (c *cloud) testRefused(t *testing.T) {
 	nightly(t)
 	zones := `{ a = "us-east4-b", b = "` + c.zones["b"] + `", c = "` + c.zones["c"] + `" }`
-	for _, tc := range []struct {
-		name, value, back string
-		words             []string
-	}{
-		{"data", `{ type = "pd-ssd", size_gb = 50 }`, `{ type = "ssd", size_gb = 100 }`, []string{"a disk cannot shrink", "100 GB", "50 GB"}},
-		{"data", `{ type = "pd-balanced", size_gb = 100 }`, `{ type = "ssd", size_gb = 100 }`, []string{"the type of a disk cannot be changed", "pd-ssd", "pd-balanced"}},
-		{"zones", zones, `{ a = "` + c.zones["a"] + strings.TrimPrefix(zones, `{ a = "us-east4-b`), []string{"cannot be moved", c.zones["a"], "us-east4-b"}},
-	} {
-		c.configure(tc.name, tc.value)
-		c.tf.RequireApplyError(t, tc.words...)
-		c.configure(tc.name, tc.back)
+	c.configure("zones", zones)
+	c.tf.RequireApplyError(t, "cannot be moved", c.zones["a"], "us-east4-b")
+	c.configure("zones", `{ a = "`+c.zones["a"]+strings.TrimPrefix(zones, `{ a = "us-east4-b`))
+
+	c.configure("data", `{ type = "pd-balanced", size_gb = 50 }`)
+	if out := c.tf.Must(t, 0, "plan", "-input=false"); !strings.Contains(out, "Existing disks keep their type") {
+		t.Errorf("the plan does not warn:\n%s", out)
 	}
+	c.configure("data", `{ type = "ssd", size_gb = 100 }`)
 	c.tf.RequireEmptyPlan(t)
 }
 

@@ -25,12 +25,6 @@ func (f *importedCluster) onCloud(ctx context.Context, at *gce.Platform, where s
 		return err // if the cluster has just disappeared, the plan reports it
 	}
 	f.Cloud, f.gce = &made.Machines, cloudOf(where.Project, made.Machines)
-	for i, s := range made.Cluster.Stores {
-		if i < len(f.Stores) {
-			f.Stores[i].SizeGB = s.SizeBytes / spec.GiB
-		}
-	}
-	f.SideDiskGB = made.Cluster.SideDisk.SizeBytes / spec.GiB
 	common := deref(f.gce.MachineType)
 	for name, n := range f.nodes {
 		n.Stores, n.SideDisk = nil, nil // the platform matches disks by their attachment names

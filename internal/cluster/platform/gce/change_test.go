@@ -165,3 +165,33 @@ func TestZoneWithoutCapacity(t *testing.T) {
 		}
 	}
 }
+
+// A new type and a smaller size leave existing disks alone, and apply to the disks of a new server.
+func TestDiskTypeChangesByServer(t *testing.T) {
+	c := newCloud(t, emulator.Config{})
+	of := func(kind string) *Platform {
+		return c.open(func(cfg *Config) { cfg.Stores = []DiskKind{{Type: kind}} })
+	}
+	two := modeltest.Cluster()
+	two.Nodes = two.Nodes[:2]
+	c.ensure(of("pd-balanced"), two)
+
+	three := modeltest.Cluster()
+	three.Stores[0].SizeBytes = 50 * model.GiB
+	c.ensure(of("pd-ssd"), three)
+	c.settled(of("pd-ssd"), three)
+	got := map[string]string{}
+	for _, d := range c.project().Disks {
+		if d.Role() == model.DataRole(0) {
+			got[d.Node()] = model.KindText(d.Kind, d.SizeGB)
+		}
+	}
+	want := map[string]string{"a": "pd-balanced, 100 GB", "b": "pd-balanced, 100 GB", "c": "pd-ssd, 50 GB"}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+	notices := append(of("pd-ssd").Notices(t.Context(), three, nil), of("pd-ssd").StandingNotices(t.Context(), three)...)
+	if len(notices) != 2 || notices[0].Why != notices[1].Why || !strings.HasSuffix(notices[0].Why, "to orders-a-data-1 (pd-balanced), orders-b-data-1 (pd-balanced)") {
+		t.Errorf("got %v, want a warning about a and b in plans with and without changes", notices)
+	}
+}

@@ -31,11 +31,15 @@ func (p *Platform) Resumes(ctx context.Context, c platform.Cluster) bool {
 	if err != nil {
 		return false
 	}
-	todo, err := model.PlanFor(p.cfg.Want(c, network), have)
+	want := p.cfg.Want(c, network)
+	todo, err := model.PlanFor(want, have)
 	if err != nil || len(todo.Serial)+len(todo.Late) > 0 {
 		return false
 	}
 	have = have.Of(c.ID)
+	if larger, otherType := want.Unfitting(have); len(larger)+len(otherType) > 0 { // a new cluster gets exactly the configured disks
+		return false
+	}
 	surplus := slices.ContainsFunc(have.Disks, func(d model.Disk) bool { return !named(c, d.Node()) }) // every machine has a boot disk
 	return len(have.Instances) > 0 && neverSetUp(have.Instances) && !surplus
 }

@@ -207,7 +207,7 @@ func sideAttributes() map[string]schema.Attribute {
 	all := deviceAttributes()
 	maps.Copy(all, cloudDiskAttributes())
 	all["size_gb"] = sizeOf(spec.MinSideDiskGB, "Size in GiB, at least 25. With `local`, the file is sparse and cannot be resized. With `ssh`, this is the minimum size "+
-		"of the disk. With `gce`, this is the provisioned size, which can be increased; IOPS and throughput must be at least a "+
+		"of the disk. With `gce`, a smaller disk grows to this size, and a larger one is kept; IOPS and throughput must be at least a "+
 		"tenth of the data disk's. Default `25`.")
 	return all
 }
@@ -230,7 +230,7 @@ func dataDiskAttributes() map[string]schema.Attribute {
 	all := deviceAttributes()
 	maps.Copy(all, cloudDiskAttributes())
 	all["size_gb"] = sizeOf(10, "Size in GiB. With `local`, the file is sparse and cannot be resized. With `ssh`, this is the minimum size of the disk; "+
-		"if the disk grows, the file system is extended. With `gce`, this is the provisioned size, which can be increased online. "+
+		"if the disk grows, the file system is extended. With `gce`, a smaller disk grows to this size online, and a larger one is kept. "+
 		"Default `10`.")
 	return all
 }

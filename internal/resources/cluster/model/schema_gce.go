@@ -107,7 +107,7 @@ func cloudNodeAttributes() map[string]schema.Attribute {
 // cloudDiskAttributes returns the disk attributes for Compute Engine.
 func cloudDiskAttributes() map[string]schema.Attribute {
 	return map[string]schema.Attribute{
-		"type": schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: type of the disk: `pd-ssd`, `pd-balanced`, `hyperdisk-balanced` … It cannot be changed. " +
+		"type": schema.StringAttribute{Optional: true, MarkdownDescription: "With `gce`: type of the disk: `pd-ssd`, `pd-balanced`, `hyperdisk-balanced` … A change applies only to new disks. " +
 			"The default is `pd-balanced`, and `ssd` selects `pd-ssd`; both select `hyperdisk-balanced` for a node whose machine series takes only Hyperdisks."},
 		"iops":       schema.Int64Attribute{Optional: true, MarkdownDescription: "With `gce`: provisioned IOPS, for types that have them. It can be changed in place. Default: that of the type."},
 		"throughput": schema.Int64Attribute{Optional: true, MarkdownDescription: "With `gce`: provisioned throughput in MiB/s, for types that have it. It can be changed in place. Default: that of the type."},

@@ -94,7 +94,9 @@ func check(want WantedNode, machine *Instance, disks map[string]Disk, kept strin
 			all.Add(moved(machine.Name, machine.Zone, want.Instance.Zone))
 		}
 		if n := want.Instance.Network; n != "" && machine.Network != n {
-			all.Add(moved(machine.Name, machine.Network, n))
+			refusal := moved(machine.Name, machine.Network, n)
+			refusal.Next = "Revert the change. All nodes share one network, so another one needs a new cluster, with restore_from."
+			all.Add(refusal)
 		}
 		if s := want.Instance.Subnetwork; s != "" && machine.Subnetwork != s {
 			all.Add(moved(machine.Name, machine.Subnetwork, s))
@@ -108,15 +110,10 @@ func check(want WantedNode, machine *Instance, disks map[string]Disk, kept strin
 		if !ok {
 			continue
 		}
+		all.Add(checkKeptType(w, d, want.Instance.MachineType))
 		switch {
 		case d.Zone != w.Zone:
 			all.Add(moved(d.Name, d.Zone, w.Zone))
-		case d.Kind.Type != w.Kind.Type:
-			all.Add(&problem.Cause{What: "disk " + d.Name + " cannot be changed as requested", Err: fmt.Errorf("%w: it is %s, but %s is requested", errKind, d.Kind.Type, w.Kind.Type),
-				Next: "Keep the type and a machine series that takes it, or replace the node with one of another name."})
-		case d.SizeGB > w.SizeGB:
-			all.Add(&problem.Cause{What: "disk " + d.Name + " cannot be changed as requested", Err: fmt.Errorf("%w: it has %d GB, but %d GB are requested", errShrink, d.SizeGB, w.SizeGB),
-				Next: "Keep the current size, or replace the node with one of another name."})
 		case d.User != "" && (machine == nil || d.User != machine.Name):
 			all.Add(&problem.Cause{What: "disk " + d.Name + " cannot be attached", Err: fmt.Errorf("%w: %s", errForeign, d.User), Next: "Find out why that machine uses it, and apply again when the disk is free. It was not modified."})
 		}
@@ -124,7 +121,7 @@ func check(want WantedNode, machine *Instance, disks map[string]Disk, kept strin
 	return all
 }
 
-func moved(name, is, asked string) error {
+func moved(name, is, asked string) *problem.Cause {
 	return &problem.Cause{What: name + " cannot be changed as requested", Err: fmt.Errorf("%w: it is at %s, but %s is requested", errMoved, is, asked),
 		Next: "Revert the change, or replace the node with one of another name."}
 }

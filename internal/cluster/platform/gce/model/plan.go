@@ -19,7 +19,6 @@ import (
 // These errors explain why existing resources cannot be changed into the desired ones.
 var (
 	ErrDiskLost        = errors.New("the node's disk no longer exists")
-	errShrink          = platform.ImmutableError("a disk cannot shrink")
 	errKind            = platform.ImmutableError("the type of a disk cannot be changed")
 	errMoved           = platform.ImmutableError("a machine and its disks cannot be moved")
 	errForeign         = errors.New("the disk is attached to a machine that is not the node's")
@@ -206,6 +205,7 @@ func planDisks(want WantedNode, machine *Instance, disks map[string]Disk, addres
 		}
 		w.Labels = withForeignLabels(w.Labels, d.actual(), want.Instance.RetiredLabels)
 		w.Fingerprint = d.Fingerprint
+		w = w.fittedTo(d)
 		grows := w.SizeGB > d.SizeGB
 		why, more := tuned(w.Kind, d.Kind), fmt.Sprintf("%d → %d GB", d.SizeGB, w.SizeGB)
 		// Google allows one change to a Hyperdisk every few hours, so size and performance change in a single call.
