@@ -14,6 +14,7 @@ import (
 	"strings"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
@@ -45,7 +46,7 @@ func (r *Resource) Configure(_ context.Context, req resource.ConfigureRequest, r
 	r.env = env.Of(req.ProviderData, &resp.Diagnostics)
 }
 
-// ModifyPlan implements resource.ResourceWithModifyPlan: it refuses a resource without a cluster.
+// ModifyPlan implements resource.ResourceWithModifyPlan: it refuses a resource without a cluster, and plans an omitted cluster_id.
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	if req.Plan.Raw.IsNull() {
 		return
@@ -55,6 +56,26 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if m.Location.IsNull() && m.Endpoints.IsNull() {
 		r.env.RequireEndpoints(&resp.Diagnostics)
 	}
+	if !m.ClusterID.IsNull() {
+		return
+	}
+	var was model
+	if !req.State.Raw.IsNull() {
+		resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
+	}
+	resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("cluster_id"), was.clusterIDAt(m.Location))...)
+}
+
+// clusterIDAt returns the cluster_id for a configuration that omits it. An import cannot see the configuration, and always
+// records the ID, so it is kept until the location changes.
+func (m *model) clusterIDAt(location types.String) types.String {
+	switch {
+	case m.ClusterID.IsNull(), location.Equal(m.Location):
+		return m.ClusterID
+	case location.IsUnknown():
+		return types.StringUnknown()
+	}
+	return types.StringNull()
 }
 
 // versionsKey holds the versions in the private state.
@@ -200,6 +221,14 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	m := model{Prefix: types.StringValue(id.Name), Values: types.MapNull(types.StringType)}
 	m.Partition = types.StringValue(partition)
 	m.Location, m.Endpoints = r.env.ImportedTarget(ctx, id)
+	if !m.target().Direct() {
+		cluster, err := r.env.Reach(ctx, id.Location, "")
+		if err != nil {
+			resp.Diagnostics.Append(diags.Error(problem.From(failed, err, "Nothing was changed.")))
+			return
+		}
+		m.ClusterID = types.StringValue(cluster.ID)
+	}
 	if err := r.withKeys(ctx, &m, func(*api.Client, []api.KVPair) error { return nil }); err != nil { // a refresh would only warn
 		resp.Diagnostics.Append(diags.Error(problem.From(failed, err, "Nothing was changed.")))
 		return

@@ -74,7 +74,7 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 				Validators: []validator.String{env.LocationValidator(), stringvalidator.ConflictsWith(path.MatchRoot("endpoints"))},
 			},
 			"cluster_id": schema.StringAttribute{
-				Optional: true, MarkdownDescription: env.IDText + " With `location` only.",
+				Optional: true, Computed: true, MarkdownDescription: env.IDText + " With `location` only.",
 				PlanModifiers: []planmodifier.String{stringplanmodifier.RequiresReplaceIf(bothSet, otherCluster, otherCluster)},
 				Validators:    []validator.String{env.IDValidator(), stringvalidator.AlsoRequires(path.MatchRoot("location"))},
 			},
