@@ -34,7 +34,7 @@ import (
 // specs and the engines' settings.
 func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse) {
 	id := req.ID
-	if projectClusterRE.MatchString(id) {
+	if projectClusterRE.MatchString(id) && !strings.HasPrefix(id, "gce:") { // a project's ID may have a colon too
 		id = "gce:" + id
 	}
 	if id == "" && req.Identity != nil {
