@@ -142,7 +142,7 @@ func (p *holdfast) Configure(ctx context.Context, req provider.ConfigureRequest,
 }
 
 func (p *holdfast) Resources(context.Context) []func() resource.Resource {
-	return []func() resource.Resource{cluster.New, image.New, kv.New, kvprefix.New, snapshot.New, acl.NewPolicy, acl.NewRole, acl.NewToken, acl.NewAuthMethod, acl.NewBindingRule, clientcert.New}
+	return []func() resource.Resource{cluster.New, cluster.NewPool, image.New, kv.New, kvprefix.New, snapshot.New, acl.NewPolicy, acl.NewRole, acl.NewToken, acl.NewAuthMethod, acl.NewBindingRule, clientcert.New}
 }
 
 func (p *holdfast) EphemeralResources(context.Context) []func() ephemeral.EphemeralResource {

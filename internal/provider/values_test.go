@@ -51,6 +51,7 @@ func TestValues(t *testing.T) {
 			"nodes": {"a": {"zone": "us-east4-a"}, "b": {"zone": "us-west2-b"}, "c": {"zone": "us-central1-c"}}}`},
 		{"holdfast_cluster", `{"name": "orders", "local": {}, "nodes": {"a": {}, "b": {}, "c": {}}}`},
 		{"holdfast_kv", `{"local": {}, "key": "k", "value": "v"}`},
+		{"holdfast_client_pool", `{"location": "local:/srv/orders", "cluster_id": "47dece21-6f5b-4d4b-9d7c-1b1d6f1c9d55", "name": "web", "nodes": {"a": {}}}`},
 		{"holdfast_kv_prefix", `{"location": "local:/srv/orders", "prefix": "k/"}`},
 		{"holdfast_acl_policy", `{"location": "local:/srv/orders", "name": "app", "rules": "key_prefix \"app/\" { policy = \"write\" }"}`},
 		{"holdfast_acl_auth_method", `{"location": "local:/srv/orders", "name": "ci", "config_json": "{}"}`},

@@ -24,6 +24,7 @@ type Cluster struct {
 	SSH                *SSH                  `tfsdk:"ssh"`
 	GCE                *GCE                  `tfsdk:"gce"`
 	Nodes              map[string]Node       `tfsdk:"nodes"`
+	MovedToPool        []string              `tfsdk:"moved_to_pool"`
 	Ports              Ports                 `tfsdk:"ports"`
 	HTTPHosts          []string              `tfsdk:"http_hosts"`
 	Stores             []Store               `tfsdk:"stores"`

@@ -229,7 +229,7 @@ func (v *validator) checkSSHSources() {
 		machines.ViaJump:     `the internal address of the jump host, such as ["10.128.0.5/32"]`,
 		machines.ViaInternal: `the range in which Terraform runs, such as ["10.128.0.0/20"]`,
 	}[machines.Via(deref(v.GCE.SSHVia))]
-	unmanaged := v.GCE.ManageFirewall != nil && !*v.GCE.ManageFirewall
+	unmanaged := v.pool != nil || (v.GCE.ManageFirewall != nil && !*v.GCE.ManageFirewall)
 	if source == "" || unmanaged || !v.known("gce.ssh_via", "gce.ssh_ranges", "gce.manage_firewall") {
 		return
 	}

@@ -29,11 +29,12 @@ func (c Cluster) Spec() (spec.Cluster, error) {
 	}
 	d := spec.Cluster{
 		Name: c.Name, Location: where, Binary: c.Binary, BinaryVersion: c.BinaryVersion,
-		Ports:      agentapi.Ports{Server: int(c.Ports.Server), HTTP: int(c.Ports.HTTP), DNS: int(deref(c.Ports.DNS))},
-		Options:    c.Options,
-		HTTPHosts:  c.HTTPHosts,
-		Nodes:      map[string]spec.Node{},
-		SideDiskGB: c.SideDisk.SizeGB, FailoverMode: c.WALFailover.Mode, Backup: c.Backup.spec(), Log: c.Log.spec(),
+		Ports:       agentapi.Ports{Server: int(c.Ports.Server), HTTP: int(c.Ports.HTTP), DNS: int(deref(c.Ports.DNS))},
+		Options:     c.Options,
+		HTTPHosts:   c.HTTPHosts,
+		MovedToPool: c.MovedToPool,
+		Nodes:       map[string]spec.Node{},
+		SideDiskGB:  c.SideDisk.SizeGB, FailoverMode: c.WALFailover.Mode, Backup: c.Backup.spec(), Log: c.Log.spec(),
 		ServerRules: agentapi.ServerRules{
 			LeaveOnTerminate: c.Server.LeaveOnTerminate, SkipLeaveOnInterrupt: c.Server.SkipLeaveOnInterrupt, RejoinAfterLeave: c.Server.RejoinAfterLeave,
 			LeaveOnInterrupt: !c.Server.SkipLeaveOnInterrupt,

@@ -49,6 +49,11 @@ type Source struct {
 // an unknown value.
 func Validate(d Document, source Source) (errs, warnings []problem.Error) {
 	v := &validator{Document: d, Source: source}
+	return v.run()
+}
+
+func (v *validator) run() (errs, warnings []problem.Error) {
+	d := v.Document
 	v.choosePlatform()
 	v.walk("", "", reflect.ValueOf(d))
 	v.checkNodes()
@@ -69,6 +74,7 @@ func Validate(d Document, source Source) (errs, warnings []problem.Error) {
 		c.Nodes[name] = n
 	}
 	meant, _ := c.Spec()
+	meant.Pool = v.pool
 	v.checkProvision(meant)
 	v.checkBackup(meant)
 	v.errs = slices.Concat(v.errs, v.certain(spec.Contradictions(meant)), v.certain(spec.CheckCertificates(meant, slices.Collect(maps.Keys(d.Certificates)))))
@@ -88,7 +94,8 @@ func Validate(d Document, source Source) (errs, warnings []problem.Error) {
 type validator struct {
 	Document
 	Source
-	platform kind // empty unless exactly one is known to be set
+	platform kind       // empty unless exactly one is known to be set
+	pool     *spec.Pool // nil for a cluster
 	errs     []problem.Error
 }
 

@@ -116,12 +116,12 @@ func (b Baseline) Next(id string, d spec.Cluster, seen Observation) Baseline {
 			next.Nodes[name] = last
 			continue
 		}
-		next.Nodes[name] = next.node(n, specs[name], seen.Pending[name])
+		next.Nodes[name] = next.node(n, specs[name], seen.Pending[name], d.Pool != nil)
 	}
 	return next
 }
 
-func (b Baseline) node(n observe.Node, want *agentapi.Spec, pending agentapi.Pending) NodeBaseline {
+func (b Baseline) node(n observe.Node, want *agentapi.Spec, pending agentapi.Pending, inPool bool) NodeBaseline {
 	st := n.Status
 	is := NodeBaseline{Responds: true, Running: EngineHasProcess(st.Engine.State), Version: st.Agent.Version, Binary: st.Agent.SHA256,
 		Backend: BackendOnDisk(st), NoSpec: st.Spec == nil, RestartRequired: st.Engine.RestartRequired}
@@ -140,7 +140,7 @@ func (b Baseline) node(n observe.Node, want *agentapi.Spec, pending agentapi.Pen
 			case unmounted:
 				is.Pending = append(is.Pending, Operation{Kind: KindPlatform, Node: n.Name, Effect: EffectRestart, Reasons: []string{c.Attribute}, Conditional: true,
 					Text: "mount " + disk + " again, and restart the engine if its device changes"})
-			case isPeer && !hasMachine && c.From != "" && c.To != "": // the peer's address is unknown, so this is not drift
+			case isPeer && !inPool && !hasMachine && c.From != "" && c.To != "": // the peer's address is unknown, so this is not drift
 			default:
 				is.Drift = append(is.Drift, c)
 			}

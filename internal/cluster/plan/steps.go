@@ -20,7 +20,7 @@ const specPrefix = "spec: "
 // For returns the operations that change an existing cluster from configuration old to want. b is relative to old. Restarts
 // are listed by name, but an apply restarts the node that leads at that time last.
 func For(id string, old, want spec.Cluster, b Baseline) Operations {
-	joining, leaving := missing(want.Nodes, old.Nodes), missing(old.Nodes, want.Nodes)
+	joining, leaving := missing(want.Nodes, old.Nodes), removed(old, want)
 	had, gets := b.Specs(id, old, old), b.Specs(id, old, want)
 	ops := platformOperations(want.Location, "", b.Platform[""])
 	for _, name := range append(want.Servers(), clients(want)...) {

@@ -33,6 +33,9 @@ type Cluster struct {
 	// RetiredLabels are the label keys that only the previous configuration has. They matter for the resources of releases
 	// up to 0.3, which do not record which of their labels were configured.
 	RetiredLabels []string
+	// Pool is set if the nodes are a pool of client nodes. What the whole cluster shares, such as its firewall rules and the
+	// layout of its disks, then stays as it is.
+	Pool bool
 }
 
 // Node is a machine that the platform creates or connects to.

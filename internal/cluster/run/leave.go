@@ -72,7 +72,7 @@ func (w *Apply) nextRemoval(ctx context.Context) (*step.Step, error) {
 // remove takes a node out of the cluster, and deletes its machine or disks.
 func (w *Apply) remove(ctx context.Context, name string) error {
 	if slices.Contains(w.Leaving.Clients, name) {
-		w.forget(ctx, name)
+		w.forget(ctx, name, observe.Agents(ctx, w.cluster(), w.Want.Servers()))
 	} else {
 		if err := w.demoteIfNeeded(ctx, name); err != nil {
 			return err
@@ -159,13 +159,13 @@ func raftServers(ctx context.Context, p platform.Platform, nodes observe.Nodes) 
 
 // forget stops a client's engine, if its agent responds, and removes it from the other nodes' member lists immediately.
 // They would otherwise reap it only after days.
-func (w *Apply) forget(ctx context.Context, name string) {
+func (w *Apply) forget(ctx context.Context, name string, servers observe.Nodes) {
 	if _, err := w.cluster().Node(name).Agent().Stop(ctx); err != nil {
 		w.Step("node %s: its engine was not stopped (%v)", name, err)
 	}
 	ctx, cancel := context.WithTimeout(ctx, observe.AgentTimeout)
 	defer cancel()
-	c, err := observe.Agents(ctx, w.cluster(), w.Want.Servers()).Client(w.cluster())
+	c, err := servers.Client(w.Platform)
 	if err == nil {
 		defer c.Close()
 		err = c.ForceLeave(ctx, name, true)

@@ -141,6 +141,11 @@ func trouble(n observe.Node, verdict health.Verdict) error {
 	case engine.LastExit != "" && engine.State != agentapi.EngineHeld:
 		return &observe.EngineError{Node: n.Name, LastExit: engine.LastExit}
 	}
+	return agentProblem(n)
+}
+
+// agentProblem returns what keeps an agent from applying its spec, or nil.
+func agentProblem(n observe.Node) error {
 	var passes error                                       // returned only if no other problem blocks the node
 	for _, p := range slices.Backward(n.Status.Problems) { // the newest first
 		err := fmt.Errorf("node %s: %w", n.Name, &agentapi.Error{What: p.What, Why: p.Why, Next: p.Next})

@@ -83,6 +83,9 @@ func (w *Apply) stops(p platform.Stopper) func(context.Context) (*step.Step, err
 			Text: plan.StopOperation(stop).String(),
 			Do:   func(ctx context.Context) error { return p.Stop(ctx, w.request(), stop.Node, w.report) },
 		}
+		if w.Want.Pool != nil {
+			return s, nil // the pool has decided that it can spare the node
+		}
 		if d := w.withLeaving(); d.Voters() == 1 && d.Nodes[stop.Node].Voter {
 			return s, nil // no other voter could serve meanwhile
 		}

@@ -65,12 +65,14 @@ func Contradictions(d Cluster) []problem.Error {
 	add := func(at, what, why, next string) {
 		all = append(all, problem.Error{Field: at, What: what, Why: why, Next: next})
 	}
-	if len(d.Nodes) == 0 {
+	switch {
+	case d.Pool != nil: // the cluster has the servers
+	case len(d.Nodes) == 0:
 		add("nodes", "No servers", "nodes is empty", "Define at least one node; three survive the loss of one.")
-	} else if len(d.Servers()) == 0 {
+	case len(d.Servers()) == 0:
 		add("nodes", "No servers", fmt.Sprintf("server is false on all of %s, and clients hold no data", strings.Join(d.Names(), ", ")),
 			"Make at least one node a server; three survive the loss of one.")
-	} else if d.Voters() == 0 {
+	case d.Voters() == 0:
 		add("nodes", "No voter", fmt.Sprintf("voter is false on all of %s, and a cluster without a voter has no leader", strings.Join(d.Servers(), ", ")),
 			"Make at least one node a voter; three survive the loss of one.")
 	}

@@ -77,6 +77,10 @@ type Cluster struct {
 	Cloud *machines.Cluster
 	// RetiredLabels is set by After. See platform.Cluster.
 	RetiredLabels []string `json:"-"`
+	// Pool is set if the nodes are a pool of client nodes, whose servers are managed separately.
+	Pool *Pool `json:",omitempty"`
+	// MovedToPool names former client nodes that keep running, although Nodes lacks them.
+	MovedToPool []string `json:",omitempty"`
 }
 
 // After returns d as the successor of the configuration old.
@@ -208,7 +212,7 @@ func (d Cluster) WithZones(zones map[string]string) Cluster {
 // data.
 func (d Cluster) Platform(id, binary string, known map[string]bool) platform.Cluster {
 	c := platform.Cluster{
-		Name: d.Name, ID: id, Ports: d.Ports, Binary: binary, RetiredLabels: d.RetiredLabels,
+		Name: d.Name, ID: id, Ports: d.Ports, Binary: binary, RetiredLabels: d.RetiredLabels, Pool: d.Pool != nil,
 		SideDisk: platform.Disk{SizeBytes: d.SideDiskGB * GiB, FileSystem: Ext4},
 	}
 	c.Ports.DNS = 0 // DNS listens on loopback, and its port may change
@@ -247,7 +251,13 @@ func (d Cluster) NodeSpec(id, name string, machines map[string]platform.Machine)
 		Options:      d.Options,
 		Locality:     node.Locality,
 	}
-	for _, peer := range d.Names() {
+	peers := []string{name} // in a pool, so that adding a node changes no other
+	if d.Pool == nil {
+		peers = d.Names()
+	} else {
+		s.Servers = slices.Clone(d.Pool.Servers)
+	}
+	for _, peer := range peers {
 		pm, made := machines[peer]
 		if !made {
 			return nil, false

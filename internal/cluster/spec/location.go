@@ -33,6 +33,13 @@ type Location struct {
 // Remote reports whether the nodes run on dedicated machines.
 func (l Location) Remote() bool { return l.Machines != nil || l.Project != "" }
 
+// Where returns l with only the SSH machines of the nodes for which keep is true.
+func (l Location) Where(keep func(node string) bool) Location {
+	l.Machines = maps.Clone(l.Machines)
+	maps.DeleteFunc(l.Machines, func(node string, _ Machine) bool { return !keep(node) })
+	return l
+}
+
 // Machine is a machine that is reached over SSH.
 type Machine struct {
 	User    string

@@ -20,7 +20,7 @@ var projectClusterRE = regexp.MustCompile(`^[a-z0-9.:-]+/[a-z0-9-]+$`)
 
 // onCloud adds the machines and disks that the Compute Engine project reports.
 func (f *importedCluster) onCloud(ctx context.Context, at *gce.Platform, where spec.Location) error {
-	made, err := at.Find(ctx)
+	made, err := at.Find(ctx, f.Names()...)
 	if err != nil || made == nil {
 		return err // if the cluster has just disappeared, the plan reports it
 	}

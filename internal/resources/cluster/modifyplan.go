@@ -162,6 +162,7 @@ func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Clust
 		}
 		ds.Append(resp.Plan.Set(ctx, m)...)
 		store(ctx, resp.Private, approvedKey, result.Operations, ds)
+		r.notifyPools(c.Update, result.Operations, seen)
 	}
 	switch {
 	case c.Replanning, seen.Platform == nil: // no warning is shown, or the project does not respond

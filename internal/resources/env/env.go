@@ -46,6 +46,7 @@ type Env struct {
 	APIUnknown string
 	Progress   *progress.Log
 	Adopted    Adoptions
+	Changes    ServerChanges
 	// HostKeys has the keys that the states of clusters pin. They apply to the connections of all resources.
 	HostKeys sshhost.PinStore
 

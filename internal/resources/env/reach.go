@@ -86,7 +86,10 @@ func DataSourceError(what string, err error) problem.Error {
 // runs. Running engines would return the same error. In both cases, the objects that the state records for the lost cluster
 // do not exist in the new cluster yet.
 func (c *Cluster) Client(ctx context.Context) (*api.Client, error) {
-	client, err := c.Nodes(ctx).Client(c.Platform)
+	client, err := c.Servers(ctx).Client(c.Platform)
+	if errors.Is(err, observe.ErrNoEngine) { // a client node may still reach the servers
+		client, err = c.Nodes(ctx).Client(c.Platform)
+	}
 	if errors.Is(err, observe.ErrNoEngine) {
 		if hold, _ := c.Platform.Ownership(ctx, c.ID); hold.IsRebuild() { // after an error the data may exist
 			err = fmt.Errorf("%w: %w", api.ErrSetupPending, err)
@@ -98,4 +101,13 @@ func (c *Cluster) Client(ctx context.Context) (*api.Client, error) {
 // Nodes queries the agent of every node for its status.
 func (c *Cluster) Nodes(ctx context.Context) observe.Nodes {
 	return observe.Agents(ctx, c.Platform, slices.Sorted(maps.Keys(c.Machines)))
+}
+
+// Servers is like Nodes, but waits for no client node. It queries all nodes if no machine is known to have a store.
+func (c *Cluster) Servers(ctx context.Context) observe.Nodes {
+	names := slices.DeleteFunc(slices.Sorted(maps.Keys(c.Machines)), func(name string) bool { return len(c.Machines[name].Stores) == 0 })
+	if len(names) == 0 {
+		return c.Nodes(ctx)
+	}
+	return observe.Agents(ctx, c.Platform, names)
 }

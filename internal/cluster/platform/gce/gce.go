@@ -456,7 +456,8 @@ func (p *Platform) Remove(ctx context.Context, id, node string, progress func(st
 }
 
 // Find returns the cluster at the platform's location, or nil if it does not exist or is partially destroyed.
-func (p *Platform) Find(ctx context.Context) (*Found, error) {
+// If nodes are named, it ignores the machines and disks of the others.
+func (p *Platform) Find(ctx context.Context, nodes ...string) (*Found, error) {
 	have, err := p.client.Observe(ctx, p.cfg)
 	if err != nil {
 		return nil, compute.WithAdvice("the project cannot be inspected", err)
@@ -468,7 +469,12 @@ func (p *Platform) Find(ctx context.Context) (*Found, error) {
 	if err := have.Of(id).CheckComplete("not all resources can be read"); err != nil {
 		return nil, err
 	}
-	f := model.Reconstruct(p.cfg, id, have.Of(id))
+	have = have.Of(id)
+	if len(nodes) > 0 {
+		have.Instances = slices.DeleteFunc(have.Instances, func(i model.Instance) bool { return !slices.Contains(nodes, i.Node()) })
+		have.Disks = slices.DeleteFunc(have.Disks, func(d model.Disk) bool { return !slices.Contains(nodes, d.Node()) })
+	}
+	f := model.Reconstruct(p.cfg, id, have)
 	return &f, nil
 }
 

@@ -98,6 +98,9 @@ func (l *Local) dismantle(ctx context.Context, rec *record, say say) error {
 func (l *Local) Remove(ctx context.Context, id, node string, progress func(string)) (err error) {
 	say := steps(progress)
 	unlock, err := l.lock(ctx, say)
+	if errors.Is(err, os.ErrNotExist) { // the node was destroyed with its cluster
+		return nil
+	}
 	if err != nil {
 		return err
 	}

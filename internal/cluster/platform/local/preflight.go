@@ -9,12 +9,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/netip"
 	"os"
 	"path/filepath"
 	"slices"
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -117,7 +119,14 @@ func (l *Local) prepare(rec *record, c platform.Cluster, excluded ...int) (*reco
 		return nil, err
 	}
 	candidates := slices.DeleteFunc(l.networks(), func(x int) bool { return slices.Contains(excluded, x) })
-	return assign(next, candidates, l.portsFree)
+	return assign(next, candidates, func(node string, addr netip.Addr, ports agentapi.Ports) error {
+		// The busy port of an existing client node must not block the others. Its engine reports it.
+		requested := slices.ContainsFunc(c.Nodes, func(n platform.Node) bool { return n.Name == node })
+		if n := next.Nodes[node]; !requested || (n.Client && n.Made) {
+			return nil
+		}
+		return l.portsFree(node, addr, ports)
+	})
 }
 
 // mayMount reports whether this process may attach and mount loop devices. Root in a restricted container may not.

@@ -294,6 +294,13 @@ func merge(rec *record, c platform.Cluster, mode string) (*record, error) {
 		want.Stores = append(want.Stores, diskRecord(d))
 	}
 	want.SideDisk = diskRecord(c.SideDisk)
+	if c.Pool {
+		if rec == nil {
+			return nil, &problem.Cause{What: "the pool cannot be created", Why: "cluster " + c.Name + " does not exist", Next: "Create the cluster first."}
+		}
+		want.Stores = rec.Stores
+		want.SideDisk = rec.SideDisk
+	}
 	if rec == nil {
 		for _, n := range c.Nodes {
 			want.Nodes[n.Name] = nodeRecord{Client: n.Client}

@@ -33,6 +33,7 @@ type Cluster struct {
 	SSH          types.Object `tfsdk:"ssh"`
 	GCE          types.Object `tfsdk:"gce"`
 	Nodes        types.Map    `tfsdk:"nodes"`
+	MovedToPool  types.List   `tfsdk:"moved_to_pool"`
 	Ports        types.Object `tfsdk:"ports"`
 	HTTPHosts    types.List   `tfsdk:"http_hosts"`
 	Stores       types.List   `tfsdk:"stores"`
@@ -132,6 +133,7 @@ func (m *Cluster) Desired(ctx context.Context, diags *diag.Diagnostics) (d spec.
 		{m.Rollout, func() bool { c.Rollout = new(config.Rollout); return read(ctx, m.Rollout, c.Rollout, diags) }},
 		{m.Provision, func() bool { return read(ctx, m.Provision, &c.Provision, diags) }},
 		{m.Settings, func() bool { return read(ctx, m.Settings, &c.Settings, diags) }},
+		{m.MovedToPool, func() bool { return read(ctx, m.MovedToPool, &c.MovedToPool, diags) }},
 		{m.HTTPHosts, func() bool { return read(ctx, m.HTTPHosts, &c.HTTPHosts, diags) }},
 	} {
 		if !optional.v.IsNull() {

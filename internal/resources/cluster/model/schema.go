@@ -63,6 +63,11 @@ func Schema(ctx context.Context) schema.Schema {
 				"dns": schema.Int64Attribute{Optional: true,
 					MarkdownDescription: "Port on which every node serves DNS at `addresses.dns`, such as `8600`. At least `1024`. By default, DNS is disabled. A change restarts the engines one at a time."},
 			}),
+			"moved_to_pool": schema.ListAttribute{
+				ElementType: types.StringType, Optional: true,
+				MarkdownDescription: "Client nodes that keep running when they are removed from `nodes`, because a [pool](client_pool.md#move-nodes-into-a-pool) " +
+					"takes them over. It can be removed after that apply.",
+			},
 			"http_hosts": schema.ListAttribute{
 				ElementType: types.StringType, Optional: true,
 				MarkdownDescription: "Host names that clients may use for the plain HTTP API, such as that of a proxy or tunnel. IP addresses, `localhost` and " +

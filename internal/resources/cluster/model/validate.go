@@ -22,18 +22,31 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
 // Validate checks a configuration with config.Validate, and warns of empty objects. Unknown values cause no diagnostics.
 func Validate(ctx context.Context, c tfsdk.Config) (ds diag.Diagnostics) {
-	d, source := config.Document{Cluster: config.New()}, config.Source{Set: map[string]bool{}}
+	d := config.Document{Cluster: config.New()}
+	source := decodeKnown(c.Raw, &d)
+	errs, warnings := config.Validate(d, source)
+	return diagnose(ctx, c, errs, warnings)
+}
+
+// decodeKnown decodes the known values of a configuration, plan or state into a struct of package config.
+func decodeKnown[T any](raw tftypes.Value, into *T) config.Source {
+	source := config.Source{Set: map[string]bool{}}
 	decoder := textfile.Decoder{Tag: "tfsdk", Scalar: func(v textfile.Value, to reflect.Value) bool {
 		to.Set(reflect.ValueOf(v.Is).Convert(to.Type()))
 		return true
 	}}
-	decoder.Fill(treeOf("", c.Raw, &source), &d) // the only mismatches are attributes that Document does not need
-	errs, warnings := config.Validate(d, source)
+	decoder.Fill(treeOf("", raw, &source), into) // the only mismatches are attributes that the struct does not need
+	return source
+}
+
+// diagnose converts the problems of a configuration, and adds the warnings of empty objects.
+func diagnose(ctx context.Context, c tfsdk.Config, errs, warnings []problem.Error) (ds diag.Diagnostics) {
 	for _, p := range errs {
 		ds.Append(diags.Error(p))
 	}

@@ -45,7 +45,12 @@ func PlanFor(want Wanted, have Observed) (Plan, error) {
 	if err := all.Join(conflictSummary); err != nil {
 		return p, err
 	}
-	widen, narrow := planRules(want.Firewalls, have)
+	var widen, narrow Task
+	if want.KeepsRules {
+		want.Firewalls = have.Firewalls
+	} else {
+		widen, narrow = planRules(want.Firewalls, have)
+	}
 	if len(widen.Stages) > 0 {
 		p.Parallel = append(p.Parallel, widen)
 	}

@@ -195,6 +195,8 @@ type Wanted struct {
 	ID        string
 	Nodes     []WantedNode // sorted
 	Firewalls []Firewall
+	// KeepsRules leaves the firewall rules as they are, whatever Firewalls has.
+	KeepsRules bool
 }
 
 // WantedNode is the desired state of one node.
@@ -217,7 +219,7 @@ func gigabytes(bytes int64) int64 { return (bytes + GiB - 1) / GiB }
 
 // Want returns the desired state of a cluster. network is the path of the machines' network.
 func (c Config) Want(p platform.Cluster, network string) Wanted {
-	w := Wanted{ID: p.ID, Firewalls: c.managed(c.FirewallRules(p.ID, p.Ports, network))}
+	w := Wanted{ID: p.ID, Firewalls: c.managed(c.FirewallRules(p.ID, p.Ports, network)), KeepsRules: p.Pool}
 	for _, n := range p.Nodes {
 		node := c.node(p, n.Name, network)
 		node.Instance.Metadata = With(node.Instance.Metadata, MetaRebooted, platform.Rebooted(n.Reboot).String())

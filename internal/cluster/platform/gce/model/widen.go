@@ -31,6 +31,9 @@ func planRules(want []Firewall, have Observed) (before, after Task) {
 // it, but sources and ports that are no longer wanted are still removed.
 func Narrowing(want Wanted, have Observed) Plan {
 	have = have.Of(want.ID)
+	if want.KeepsRules {
+		return Plan{Parallel: narrowingTasks(Task{}, want, have)}
+	}
 	rules := slices.Clone(want.Firewalls)
 	for k, f := range rules {
 		if len(have.Hidden(want)) > 0 || !f.covers(have.Instances) {

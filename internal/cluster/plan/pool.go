@@ -1,0 +1,160 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package plan
+
+import (
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
+
+// A pool of client nodes is planned like a cluster. This file has what it takes from its servers.
+
+// Parent is what a pool needs to know about its cluster. Terraform stores it with each refresh.
+type Parent struct {
+	Name       string            `json:"name"`
+	Datacenter string            `json:"datacenter,omitempty"`
+	Ports      agentapi.Ports    `json:"ports"`
+	Servers    []agentapi.Server `json:"servers"`
+	// Nodes are those that the cluster manages itself.
+	Nodes      []string `json:"nodes"`
+	TLS        bool     `json:"tls,omitempty"`
+	ExternalCA bool     `json:"external_ca,omitempty"`
+	// CAs are the fingerprints of the cluster's own CAs, the newest first.
+	CAs              []string `json:"cas,omitempty"`
+	GossipKeyVersion string   `json:"gossip_key_version,omitempty"`
+	// Build is the binary of a majority of the servers, or zero.
+	Build Build `json:"build,omitzero"`
+}
+
+// ParentOf describes a cluster by the spec of the named server, which must have one.
+func ParentOf(nodes observe.Nodes, server string) Parent {
+	st := nodes[server].Status
+	s := st.Spec
+	p := Parent{Name: s.Cluster.Name, Datacenter: s.Datacenter, Ports: s.Ports, Servers: s.Servers, GossipKeyVersion: s.GossipKeyVersion,
+		TLS: s.TLS != nil, ExternalCA: s.TLS != nil && s.TLS.ExternalCA != "", CAs: ownCAs(st)}
+	builds := map[string]Build{}
+	for _, peer := range s.Servers {
+		agent := nodes[peer.Name].Status.Agent
+		builds[peer.Name] = Build{Sum: agent.SHA256, Version: agent.Version}
+		p.Nodes = append(p.Nodes, peer.Name)
+	}
+	for _, peer := range s.Clients {
+		p.Nodes = append(p.Nodes, peer.Name)
+	}
+	p.Build = Installed{Servers: builds}.Trusted("")
+	return p
+}
+
+func ownCAs(st agentapi.Status) (fingerprints []string) {
+	if st.PKI == nil || st.PKI.External {
+		return nil
+	}
+	for _, ca := range st.PKI.CAs {
+		fingerprints = append(fingerprints, ca.Fingerprint)
+	}
+	return fingerprints
+}
+
+// Complete returns the pool d with the values that all nodes of a cluster share.
+func (p Parent) Complete(d spec.Cluster) spec.Cluster {
+	d.Name = p.Name
+	d.Options.Datacenter = p.Datacenter
+	p.Ports.DNS = d.Ports.DNS
+	d.Ports = p.Ports
+	if p.TLS && d.TLS == nil {
+		d.TLS = &agentapi.TLS{}
+	}
+	d.Pool = new(*d.Pool)
+	d.Pool.Servers = p.Servers
+	return d
+}
+
+// Baseline returns the successor of last after an observation of the pool d.
+func (p Parent) Baseline(last Baseline, id string, d spec.Cluster, seen Observation) Baseline {
+	b := last.Next(id, d, seen)
+	b.Binary = p.Build.Sum
+	b.BinaryVersion = p.Build.Version
+	for name, n := range b.Nodes {
+		if n.Responds && p.outdates(ownCAs(seen.Nodes[name].Status)) {
+			n.Pending = append(n.Pending, Operation{Kind: KindHost, Node: name, Text: "certificates: follow the CA of the cluster"})
+			b.Nodes[name] = n
+		}
+	}
+	return b
+}
+
+// outdates reports whether a node with the given CAs lacks the newest one, or trusts one that the cluster has retired.
+func (p Parent) outdates(cas []string) bool {
+	if len(p.CAs) > 1 { // a rotation is in progress
+		return !slices.Contains(cas, p.CAs[0])
+	}
+	return len(p.CAs) == 1 && !slices.Equal(cas, p.CAs)
+}
+
+// OtherOwner describes what manages a node instead of the named pool, or returns the empty string.
+func (p Parent) OtherOwner(pool string, n observe.Node) string {
+	s := n.Status.Spec
+	switch other := spec.PoolOf(s); {
+	case slices.Contains(p.Nodes, n.Name), s != nil && !s.IsClient():
+		return "the cluster"
+	case other != "" && other != pool:
+		return "the pool " + other
+	}
+	return ""
+}
+
+// Conflict returns why the pool d, whose nodes were observed, cannot be a part of the cluster, or nil.
+func (p Parent) Conflict(d spec.Cluster, nodes observe.Nodes) *problem.Error {
+	refuse := func(field, why, next string) *problem.Error {
+		return &problem.Error{Field: field, What: "The pool conflicts with its cluster", Why: why, Next: next + " The pool was not changed."}
+	}
+	for _, name := range d.Names() {
+		if owner := p.OtherOwner(d.Pool.Name, nodes[name]); owner != "" {
+			return refuse("nodes."+name, "node "+name+" belongs to "+owner,
+				"Use another name. To move a client node here from the cluster, remove it from the cluster's nodes and list it in moved_to_pool.")
+		}
+	}
+	switch {
+	case !p.TLS && d.TLS != nil:
+		return refuse("tls", "the cluster does not use TLS", "Remove tls, and use only loopback addresses.")
+	case p.TLS && p.ExternalCA == d.HasOwnCA():
+		return refuse("tls", "only one of them sets tls.ca_certificates", "Give the pool the cluster's tls.ca_certificates, or omit it if the cluster does.")
+	case p.GossipKeyVersion != d.Options.GossipKeyVersion:
+		return refuse("gossip_key_version", "their gossip_key_version differs", "Give the pool the cluster's gossip_key and gossip_key_version.")
+	}
+	return nil
+}
+
+// PoolRefusals is Refusals for a pool, which has no data to lose.
+func PoolRefusals(old, want spec.Cluster) []problem.Error { return present(mayLeave(old, want)) }
+
+// ConcernsPools reports whether the operations of an update change what pools take from the cluster.
+func (u Update) ConcernsPools(ops Operations) bool {
+	onServers := ops.Where(func(o Operation) bool { return !u.Old.Nodes[o.Node].Client && !u.Want.Nodes[o.Node].Client })
+	changesList := slices.ContainsFunc(u.Want.Servers(), func(name string) bool {
+		moves := u.Old.Location.Machines[name].Cluster() != u.Want.Location.Machines[name].Cluster()
+		return moves || u.unknownOf(name, "address") || u.Old.Nodes[name].Voter != u.Want.Nodes[name].Voter
+	})
+	return changesList || len(onServers.Of(KindCreate, KindLeave, KindUpgrade, KindRotateCA)) > 0
+}
+
+// removed returns the sorted names of the nodes that leave the cluster.
+func removed(old, want spec.Cluster) []string {
+	return slices.DeleteFunc(missing(old.Nodes, want.Nodes), func(name string) bool { return slices.Contains(want.MovedToPool, name) })
+}
+
+// checkMovedToPool refuses to abandon a server, which would keep its vote.
+func checkMovedToPool(old, want spec.Cluster) (all []problem.Error) {
+	for _, name := range servers(old, missing(old.Nodes, want.Nodes)) {
+		if slices.Contains(want.MovedToPool, name) {
+			all = append(all, problem.Error{Field: "moved_to_pool", What: "A server cannot move to a pool", Why: name + " is a server, and a pool has only client nodes",
+				Next: "Remove it from moved_to_pool. Nothing was changed."})
+		}
+	}
+	return all
+}

@@ -1,0 +1,40 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package spec
+
+import (
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+)
+
+// PoolKey is the key of the node metadata that names a node's pool. It is the only record of a pool outside Terraform's state.
+const PoolKey = "holdfast-pool"
+
+// Pool describes client nodes that are planned and applied without their servers.
+type Pool struct {
+	Name string
+	// Servers are those of the cluster, as last observed.
+	Servers []agentapi.Server
+	// BatchSize is how many serving nodes may be disturbed concurrently.
+	BatchSize int
+	// MaxFailures is how many nodes may fail before a rollout stops.
+	MaxFailures int
+	// NodeTimeout limits the work on one node.
+	NodeTimeout time.Duration
+}
+
+// PoolOf returns the name of the pool that has sent a spec, or the empty string. s may be nil.
+func PoolOf(s *agentapi.Spec) string {
+	if !s.IsClient() {
+		return ""
+	}
+	return s.NodeMeta[PoolKey]
+}
+
+// Only returns d without the nodes other than the named one.
+func (d Cluster) Only(name string) Cluster {
+	d.Nodes = map[string]Node{name: d.Nodes[name]}
+	return d
+}

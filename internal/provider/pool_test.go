@@ -1,0 +1,131 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package provider_test
+
+import (
+	"fmt"
+	"net"
+	"slices"
+	"testing"
+
+	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
+	"github.com/hashicorp/terraform-plugin-testing/plancheck"
+	"github.com/hashicorp/terraform-plugin-testing/terraform"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+const poolAddress = "holdfast_client_pool.web"
+
+// withPool returns a cluster with TLS and default deny, a key, and a pool unless its body is empty.
+func (s *site) withPool(cluster, value, pool string) string {
+	const target = "location = holdfast_cluster.c.location\ncluster_id = holdfast_cluster.c.id\n"
+	cfg := s.withNodes(cluster, `settings = { "acl.enabled" = "true", "acl.default_policy" = "deny" }`)
+	cfg += fmt.Sprintf("resource \"holdfast_kv\" \"k\" {\n%skey = \"k\"\nvalue = %q\n}\n", target, value)
+	if pool != "" {
+		cfg += fmt.Sprintf("resource \"holdfast_client_pool\" \"web\" {\n%sname = \"web\"\n%s\n}\n", target, pool)
+	}
+	return cfg
+}
+
+// takePort stops a node's engine, and listens on its port until the result is closed.
+func (s *site) takePort(node string) net.Listener {
+	at := s.status(node).Engine.HTTPAddress
+	if _, err := s.Node(node).Agent().Stop(s.t.Context()); err != nil {
+		s.t.Fatal(err)
+	}
+	l, err := net.Listen("tcp", at)
+	if err != nil {
+		s.t.Fatal(err)
+	}
+	s.t.Cleanup(func() { _ = l.Close() })
+	return l
+}
+
+// restartedOnly checks which of the engines that recordPIDs has seen have another process.
+func (s *site) restartedOnly(want ...string) resource.TestCheckFunc {
+	return func(*terraform.State) error {
+		for name, pid := range s.pids {
+			if now := s.status(name).Engine.PID; (now != pid) != slices.Contains(want, name) {
+				return fmt.Errorf("node %s: the engine has pid %d, and had %d", name, now, pid)
+			}
+		}
+		return nil
+	}
+}
+
+// TestAccPool moves a client node into a pool, changes the pool while one node is broken, lets it follow a new server and a new
+// CA, imports it, and removes a node.
+func TestAccPool(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, true)
+	const (
+		withClient = "nodes = { a = {}, x = { server = false } }\ntls = {}"
+		moved      = "nodes = { a = {} }\nmoved_to_pool = [\"x\"]\ntls = {}"
+		grown      = "nodes = { a = {}, b = { voter = false } }\ntls = { ca_rotation = \"2\" }"
+		nodes      = "nodes = { x = {}, y = {}, z = {} }\n"
+		option     = "dns_config = { node_ttl = \"5s\" }\n"
+	)
+	all := resource.ComposeAggregateTestCheckFunc
+	ready := resource.TestCheckResourceAttr(poolAddress, "unready_nodes.#", "0")
+	var other net.Listener
+	resource.Test(t, resource.TestCase{
+		ProtoV6ProviderFactories: s.providers(),
+		CheckDestroy:             func(*terraform.State) error { return s.goneWithoutTrace() },
+		Steps: []resource.TestStep{{
+			Config:      s.withPool(withClient, "1", nodes),
+			ExpectError: errorPattern("node x belongs to the cluster"),
+		}, {
+			PreConfig: s.recordPIDs,
+			Config:    s.withPool(moved, "1", nodes),
+			Check:     all(ready, s.restartedOnly()),
+		}, {
+			PreConfig: func() {
+				other = s.takePort("x")
+				s.recordPIDs()
+				delete(s.pids, "x")
+			},
+			Config:      s.withPool(moved, "2", nodes+option),
+			ExpectError: errorPattern("The rollout stopped before 2 nodes"),
+		}, {
+			Config: s.withPool(moved, "2", nodes+option+"max_failures = 1"),
+			ConfigPlanChecks: resource.ConfigPlanChecks{PreApply: []plancheck.PlanCheck{plancheck.ExpectResourceAction(address, plancheck.ResourceActionNoop),
+				plancheck.ExpectResourceAction("holdfast_kv.k", plancheck.ResourceActionNoop)}},
+			Check:              all(s.restartedOnly("y", "z"), resource.TestCheckResourceAttr(poolAddress, "unready_nodes.0", "x")),
+			ExpectNonEmptyPlan: true,
+		}, {
+			PreConfig: func() {
+				s.recordPIDs()
+				delete(s.pids, "x")
+				_ = other.Close()
+			},
+			Config: s.withPool(moved, "2", nodes+option),
+			Check:  all(ready, s.restartedOnly()),
+		}, {
+			Config: s.withPool(grown, "2", nodes+option),
+			Check: all(ready, s.restartedOnly(), func(*terraform.State) error {
+				y := s.status("y")
+				if len(y.Spec.Servers) != 2 || y.PKI.CAKey || y.PKI.Certificate.Issuer != s.status("a").PKI.CAs[0].Fingerprint {
+					return fmt.Errorf("node y has the servers %v, and the certificates %+v", y.Spec.Servers, y.PKI)
+				}
+				return nil
+			}),
+		}, {
+			ResourceName:                         poolAddress,
+			ImportState:                          true,
+			ImportStateId:                        "local:" + s.dir + "#web",
+			ImportStateVerify:                    true,
+			ImportStateVerifyIdentifierAttribute: "name",
+		}, {
+			Config: s.withPool(grown, "2", "nodes = { y = {}, z = {} }\n"+option),
+			Check: all(ready, s.restartedOnly(), func(*terraform.State) error {
+				members, err := s.client().Members(t.Context(), false)
+				if _, exists := s.nodes()["x"]; exists || slices.ContainsFunc(members, func(m api.Member) bool { return m.Name == "x" && m.Status == api.MemberAlive }) {
+					return fmt.Errorf("node x remains; the members are %+v", members)
+				}
+				return err
+			}),
+		}},
+	})
+}

@@ -1,0 +1,106 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package model
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"reflect"
+	"strings"
+
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema/int64default"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema/planmodifier"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema/stringdefault"
+	"github.com/hashicorp/terraform-plugin-framework/resource/schema/stringplanmodifier"
+	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
+	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+)
+
+// PoolSchema returns the schema of holdfast_client_pool. Most of it is the part of Schema that applies to a client node.
+func PoolSchema(ctx context.Context) schema.Schema {
+	cluster := Schema(ctx).Attributes
+	all := pick(cluster, "http_hosts log server gossip_key dns_token tls_certificates provision provision_secrets provision_secrets_version")
+	for f := range reflect.TypeFor[agentapi.Options]().Fields() {
+		if name := f.Tag.Get("tfsdk"); f.Tag.Get("on") != "servers" && name != "datacenter" {
+			all[name] = cluster[name]
+		}
+	}
+	part := func(name, attributes, description string) {
+		whole, _ := cluster[name].(schema.SingleNestedAttribute) // each is an object
+		all[name] = schema.SingleNestedAttribute{Optional: true, MarkdownDescription: description, Attributes: pick(whole.Attributes, attributes)}
+	}
+	part("ports", "dns", "The ports that can differ from the cluster's.")
+	part("tls", "hosts certificate_rotation ca_certificates", "Settings of the nodes' certificates. The pool uses TLS whenever its cluster does.")
+	part("ssh", "user port", "Settings of existing machines. Required if the cluster has `ssh`.")
+	part("gce", "project zones network machine_type image boot_disk_type boot_disk_gb kms_key service_account scopes labels tags metadata "+
+		"resource_manager_tags ssh_via external_addresses user os_login block_project_ssh_keys public_key manage_firewall",
+		"Settings of the machines on Compute Engine. Required if the cluster has `gce`, whose `project`, `network` and `manage_firewall` it must repeat.")
+	maps.Copy(all, poolAttributes())
+	return schema.Schema{
+		MarkdownDescription: "Client nodes of a cluster that change in batches, and fail without affecting the cluster's resource or its keys.",
+		Attributes:          all,
+	}
+}
+
+// poolAttributes returns the attributes that a cluster lacks, or in which they have another meaning.
+func poolAttributes() map[string]schema.Attribute {
+	replaces := []planmodifier.String{stringplanmodifier.RequiresReplace()}
+	node := pick(nodeAttributes(), "address cluster_address port user host_keys instance_id zone subnetwork machine_type image reboot_trigger recreate_trigger")
+	return map[string]schema.Attribute{
+		"name": schema.StringAttribute{Required: true, PlanModifiers: replaces,
+			MarkdownDescription: "Name of the pool, unique in its cluster. Its nodes have it as the node metadata `" + spec.PoolKey + "`. A change replaces the pool and its nodes."},
+		"location": schema.StringAttribute{Required: true, Validators: []validator.String{env.LocationValidator()},
+			MarkdownDescription: "Location of the cluster: `holdfast_cluster.NAME.location`."},
+		"cluster_id": schema.StringAttribute{Required: true, PlanModifiers: replaces, Validators: []validator.String{env.IDValidator()},
+			MarkdownDescription: "UUID of the cluster: `holdfast_cluster.NAME.id`. A change replaces the pool and its nodes."},
+		"nodes": schema.MapNestedAttribute{Required: true, NestedObject: schema.NestedAttributeObject{Attributes: node},
+			MarkdownDescription: "The client nodes, keyed by name: a lowercase DNS label that is unique in the cluster."},
+		"batch_size": schema.Int64Attribute{Optional: true, Computed: true, Default: int64default.StaticInt64(config.PoolBatchSize),
+			MarkdownDescription: fmt.Sprintf("How many serving nodes an apply restarts, reboots, replaces or provisions concurrently. Default `%d`.", config.PoolBatchSize)},
+		"max_failures": schema.Int64Attribute{Optional: true, Computed: true, Default: int64default.StaticInt64(0),
+			MarkdownDescription: "How many nodes may fail with only a warning. With more failures, the apply disturbs no further node, and fails. Default `0`."},
+		"node_timeout": schema.StringAttribute{Optional: true, Computed: true, Default: stringdefault.StaticString(config.PoolNodeTimeout),
+			MarkdownDescription: "How long the work on one node may take before the node counts as failed. Default `" + config.PoolNodeTimeout + "`."},
+		"reboot_trigger": schema.StringAttribute{Optional: true,
+			MarkdownDescription: "With `ssh` or `gce`: an arbitrary string. A new value reboots every existing machine once, after its provisioning steps."},
+		"unready_nodes": schema.ListAttribute{ElementType: types.StringType, Computed: true,
+			MarkdownDescription: "Names of the nodes whose engine does not run or reaches no leader, sorted."},
+		"planned_operations": schema.ListAttribute{ElementType: types.StringType, Computed: true,
+			MarkdownDescription: "The steps of the planned apply, each with its nodes."},
+	}
+}
+
+// pick returns the attributes whose names are listed, separated by spaces.
+func pick(from map[string]schema.Attribute, names string) map[string]schema.Attribute {
+	all := map[string]schema.Attribute{}
+	for name := range strings.FieldsSeq(names) {
+		all[name] = from[name]
+	}
+	return all
+}
+
+// PoolOf decodes the configuration, plan or state of a pool. Unknown values get their defaults.
+func PoolOf(raw tftypes.Value) config.Pool {
+	p := config.NewPool()
+	decodeKnown(raw, &p)
+	return p
+}
+
+// ValidatePool is Validate for a pool.
+func ValidatePool(ctx context.Context, c tfsdk.Config) diag.Diagnostics {
+	p := config.NewPool()
+	source := decodeKnown(c.Raw, &p)
+	errs, warnings := config.ValidatePool(p, source)
+	return diagnose(ctx, c, errs, warnings)
+}

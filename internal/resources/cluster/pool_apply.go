@@ -1,0 +1,151 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/path"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
+
+const poolNotApplied = "The plan could not be applied to the pool"
+
+// Create implements resource.Resource. A failure leaves no state, because Terraform would then replace the pool with all its
+// working nodes. The next apply takes them over instead.
+func (r *Pool) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
+	ds := &resp.Diagnostics
+	w := r.prepare(ctx, req.Config, ds)
+	if w == nil {
+		return
+	}
+	w.Plan = plan.ForNew(w.Want)
+	err := w.Converge(ctx)
+	warn(w.Notices, ds)
+	if err != nil {
+		p := problem.From(poolNotApplied, err, "")
+		p.Next = join(p.Next, "The pool is not in the state yet. To delete any of its nodes, first apply with a max_failures that tolerates the failures.")
+		ds.Append(diags.Error(p))
+		return
+	}
+	r.save(ctx, w, req.Plan, &resp.State, resp.Private, ds)
+}
+
+// Update implements resource.Resource. Nodes leave last, so that those that replace them serve by then.
+func (r *Pool) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
+	ds := &resp.Diagnostics
+	r.shared.pinHostKeys(ctx, req.Private, ds)
+	approved, _ := load[plan.Operations](ctx, req.Private, approvedKey, ds)
+	ds.Append(resp.Private.SetKey(ctx, approvedKey, nil)...)
+	w := r.prepare(ctx, req.Config, ds)
+	if w == nil {
+		return
+	}
+	w.Plan = approved
+	err := w.Converge(ctx)
+	if leaving := approved.Of(plan.KindLeave).Nodes(); err == nil && len(leaving) > 0 {
+		err = r.remove(ctx, w, model.PoolOf(req.State.Raw), leaving)
+	}
+	warn(w.Notices, ds)
+	r.save(ctx, w, req.Plan, &resp.State, resp.Private, ds)
+	if err == nil {
+		r.shared.pruneHostKeys(ctx, w.Want.Location, resp.Private, ds)
+		return
+	}
+	// A refresh shows what remains to be done, except for the nodes that have yet to leave, and for new secrets.
+	var was, planned types.Map
+	var version types.String
+	ds.Append(req.State.GetAttribute(ctx, path.Root("nodes"), &was)...)
+	ds.Append(req.Plan.GetAttribute(ctx, path.Root("nodes"), &planned)...)
+	ds.Append(req.State.GetAttribute(ctx, path.Root("provision_secrets_version"), &version)...)
+	ds.Append(resp.State.SetAttribute(ctx, path.Root("nodes"), withAddedNodes(ctx, planned, was, ds))...)
+	ds.Append(resp.State.SetAttribute(ctx, path.Root("provision_secrets_version"), version)...)
+	ds.Append(diags.Error(problem.From(poolNotApplied, err, "Completed steps are kept, and the next apply resumes from here.")))
+}
+
+// Delete implements resource.Resource.
+func (r *Pool) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
+	ds := &resp.Diagnostics
+	r.shared.pinHostKeys(ctx, req.Private, ds)
+	c := model.PoolOf(req.State.Raw)
+	if r.shared.env.Adopted.Has(poolObject(c)) {
+		ds.AddWarning("The nodes of the pool are kept", "Another resource of this apply has taken over the pool "+c.Name+".")
+		return
+	}
+	servers, err := r.servers(ctx, c)
+	if err != nil {
+		rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
+		servers.Parent = rec.Parent
+	}
+	w, err := r.open(ctx, c, servers)
+	if err == nil {
+		err = w.Remove(ctx, w.Platform, w.Want.Names())
+		warn(w.Notices, ds)
+	}
+	if err != nil {
+		ds.Append(diags.Error(problem.From("The pool could not be destroyed", err, "Destroy it again: nodes that are already removed are skipped.")))
+	}
+}
+
+func poolObject(c config.Pool) env.Object {
+	return env.Object{ClusterID: c.ClusterID, Kind: "pool", Name: c.Name}
+}
+
+// prepare returns the apply of a configuration, or nil after adding an error to ds.
+func (r *Pool) prepare(ctx context.Context, given tfsdk.Config, ds *diag.Diagnostics) *run.Pool {
+	if ds.HasError() {
+		return nil
+	}
+	c := model.PoolOf(given.Raw)
+	if !r.shared.env.Adopted.Add(poolObject(c)) {
+		ds.AddAttributeError(path.Root("name"), "Two pools have one name", "Another pool of this cluster is named "+c.Name+".\n\nUse another name.")
+		return nil
+	}
+	var w *run.Pool
+	servers, err := r.servers(ctx, c)
+	if err == nil {
+		w, err = r.open(ctx, c, servers)
+	}
+	if err == nil {
+		err = w.Prepare(ctx)
+	}
+	if err != nil {
+		ds.Append(diags.Error(problem.From(poolNotApplied, err, "The pool was not changed.")))
+		return nil
+	}
+	return w
+}
+
+// remove removes nodes that only the previous configuration has.
+func (r *Pool) remove(ctx context.Context, w *run.Pool, was config.Pool, names []string) error {
+	old, err := r.open(ctx, was, w.Servers)
+	if err != nil {
+		return err
+	}
+	return w.Remove(ctx, old.Platform, names)
+}
+
+// save writes the state after an apply, even one that was interrupted.
+func (r *Pool) save(ctx context.Context, w *run.Pool, planned tfsdk.Plan, state *tfsdk.State, in private, ds *diag.Diagnostics) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalObserveTimeout)
+	defer cancel()
+	state.Raw = planned.Raw
+	var shown types.List
+	ds.Append(planned.GetAttribute(ctx, path.Root("planned_operations"), &shown)...)
+	if shown.IsUnknown() {
+		ds.Append(state.SetAttribute(ctx, path.Root("planned_operations"), w.Plan.Summary())...)
+	}
+	r.record(ctx, w, state, in, ds)
+}

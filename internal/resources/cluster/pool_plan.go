@@ -1,0 +1,125 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+
+	"github.com/hashicorp/terraform-plugin-framework/path"
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/omitted"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
+
+// ModifyPlan implements resource.ResourceWithModifyPlan. While a value is unknown, so are the steps.
+func (r *Pool) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	ds := &resp.Diagnostics
+	if req.Plan.Raw.IsNull() || r.shared.env == nil {
+		return
+	}
+	ds.Append(omitted.Warnings(req.Plan.Raw, req.State.Raw)...)
+	r.shared.pinHostKeys(ctx, req.Private, ds)
+	c := model.PoolOf(req.Config.Raw)
+	was := model.PoolOf(req.State.Raw)
+	isNew := c.ClusterID != was.ClusterID || c.Name != was.Name
+	if !req.Config.Raw.IsFullyKnown() {
+		if !isNew && !req.Plan.Raw.Equal(req.State.Raw) {
+			ds.AddWarning("The steps of the pool are not known yet", "Its configuration depends on values that the apply determines. "+
+				"If they require it, nodes are restarted, replaced or removed.\n\nTo review the steps, first apply the other resources with -target.")
+		}
+		return
+	}
+	want, err := c.Spec()
+	if err != nil {
+		ds.Append(diags.Error(problem.From("The configuration cannot be read", err, "")))
+		return
+	}
+	if isNew {
+		ops := plan.ForNew(want)
+		planPoolApply(ctx, ops, listOf(ctx, ops.Summary(), ds), resp)
+		return
+	}
+	old, _ := was.Spec() // it was validated before it was stored
+	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
+	u := plan.Update{ID: c.ClusterID, Old: rec.Parent.Complete(old), Want: rec.Parent.Complete(want), Recorded: &rec.Baseline,
+		SecretsChanged: c.SecretsVersion != was.SecretsVersion}
+	r.planUpdate(ctx, u, !req.Plan.Raw.Equal(req.State.Raw), resp)
+}
+
+// planUpdate plans an existing pool. edited is set if its configuration has changed.
+func (r *Pool) planUpdate(ctx context.Context, u plan.Update, edited bool, resp *resource.ModifyPlanResponse) {
+	ds := &resp.Diagnostics
+	var seen plan.Observation
+	if len(plan.Reconfigured(u.Old, u.Want)) > 0 {
+		p, err := r.shared.open(u.Want)
+		if err != nil {
+			ds.Append(diags.Error(problem.From("The pool's machines cannot be reached", err, "")))
+			return
+		}
+		run.ObservePlatform(ctx, p, u.Want.Platform(u.ID, "", nil), &seen)
+	}
+	report(u.CheckPlatform(seen), ds)
+	report(plan.Findings{Errors: plan.PoolRefusals(u.Old, u.Want)}, ds)
+	changes := edited || len(plan.For(u.ID, u.Old, u.Want, *u.Recorded)) > 0
+	upgrade, follows := r.shared.env.Changes.Of(u.ID)
+	if ds.HasError() || (!changes && !follows) {
+		return
+	}
+	// The steps that follow from the cluster's plan are not listed, because its second plan may differ from the first.
+	shown := types.ListUnknown(types.StringType)
+	if changes {
+		shown = listOf(ctx, u.Operations(seen).Summary(), ds)
+	}
+	if upgrade.Sum != "" {
+		u.Recorded.Binary = upgrade.Sum
+		u.Recorded.BinaryVersion = upgrade.Version
+	}
+	ops := u.Operations(seen)
+	planPoolApply(ctx, ops, shown, resp)
+	if !r.shared.env.Refreshed(poolID(u.ID, u.Want.Pool.Name)) { // Terraform would print the second plan's warnings after the work
+		return
+	}
+	warn(ops.Warnings(u.Want), ds)
+	if follows {
+		ds.Append(diags.Warning(followNotice(upgrade)))
+	}
+}
+
+// poolID identifies a pool among the clusters and pools of a configuration.
+func poolID(clusterID, name string) string { return clusterID + "/" + name }
+
+// planPoolApply makes Terraform apply a pool, with the approved operations.
+func planPoolApply(ctx context.Context, ops plan.Operations, shown types.List, resp *resource.ModifyPlanResponse) {
+	ds := &resp.Diagnostics
+	ds.Append(resp.Plan.SetAttribute(ctx, path.Root("planned_operations"), shown)...)
+	ds.Append(resp.Plan.SetAttribute(ctx, path.Root("unready_nodes"), types.ListUnknown(types.StringType))...)
+	store(ctx, resp.Private, approvedKey, ops, ds)
+}
+
+func followNotice(upgrade plan.Build) problem.Error {
+	p := problem.Error{What: "The pool follows a change of its cluster", Why: "its nodes get the cluster's servers and CA after the cluster has changed",
+		Next: "If the CA or all servers are replaced, the nodes cannot connect until then."}
+	if upgrade.Sum != "" {
+		p.Why += ". They also get its new binary, and their engines restart in batches"
+	}
+	return p
+}
+
+// notifyPools lets the pools of a cluster follow its planned operations.
+func (r *Resource) notifyPools(u plan.Update, ops plan.Operations, seen plan.Observation) {
+	if !u.ConcernsPools(ops) {
+		return
+	}
+	var upgrade plan.Build
+	if len(ops.Of(plan.KindUpgrade)) > 0 {
+		upgrade = plan.Build{Sum: seen.Binary, Version: seen.BinaryVersion}
+	}
+	r.env.Changes.Add(u.ID, upgrade)
+}
