@@ -53,7 +53,7 @@ type Status struct {
 
 	PrimaryErr     string // the primary's latest error; empty after a success
 	PrimaryFull    bool   // that error is a lack of space
-	PrimaryDamaged bool   // that error is a corrupt or unreadable file, which need not prevent writes
+	PrimaryDamaged bool   // that error is a corrupt or unreadable file, which prevents only a compaction
 	SideErr        string // the error of the journal in the open epoch
 }
 
@@ -94,8 +94,8 @@ func (l *Log) Status() Status {
 		PrimaryErr: text(l.mu.primaryErr), SideErr: text(l.mu.sideErr),
 		PrimaryFull: errors.Is(l.mu.primaryErr, syscall.ENOSPC) || errors.Is(l.mu.primaryErr, syscall.EDQUOT),
 	}
-	s.PrimaryDamaged = errors.Is(l.mu.primaryErr, vfs.ErrCorrupt)
 	s.PrimaryCorrupt = errors.Is(l.mu.call.err, vfs.ErrCorrupt) && !l.mu.call.chore
+	s.PrimaryDamaged = errors.Is(l.mu.primaryErr, vfs.ErrCorrupt) && !s.PrimaryCorrupt
 	if l.mu.hedge.concurrent() {
 		s.Hedge = 0
 	}

@@ -36,6 +36,8 @@ type StoreFacts struct {
 	WriteError string
 	// NoSpace means that WriteError is a lack of space.
 	NoSpace bool
+	// MetDamage means that WriteError is from a compaction that has met a damaged file.
+	MetDamage bool
 	// OnSide means that the log has failed over. KeepsUp means that the data disk has nearly all entries nevertheless.
 	OnSide, KeepsUp bool
 	// AwaitsSnapshot means that the data disk lags only because the backlog does not fit on it.
@@ -91,6 +93,12 @@ func JudgeStore(f StoreFacts) api.Condition {
 
 func (f StoreFacts) blocked() bool { return f.Wait > f.WaitLimit }
 
+// rejectsWrites excludes an error that known damage explains. It would pause the repair that ends it.
+func (f StoreFacts) rejectsWrites() bool {
+	explained := f.MetDamage && f.DamagedFile != ""
+	return f.WriteError != "" && !explained
+}
+
 // damageIsOnSide reports whether the damaged file is a journal. The side disk may be a parent directory of the store.
 func (f StoreFacts) damageIsOnSide() bool {
 	return f.SidePath != "" && strings.HasPrefix(f.DamagedFile, strings.TrimSuffix(f.SidePath, "/")+"/side/")
@@ -102,7 +110,7 @@ func (f StoreFacts) state() (state api.StoreState, reason string) {
 	switch {
 	case f.NoSpace:
 		return api.StoreShortOfSpace, "its data disk is full"
-	case f.WriteError != "":
+	case f.rejectsWrites():
 		return api.StoreStalled, "its data disk rejects writes: " + f.WriteError
 	case f.blocked():
 		return api.StoreStalled, "its disks are stalled"

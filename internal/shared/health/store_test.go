@@ -48,6 +48,25 @@ func TestJudgeStore(t *testing.T) {
 	}
 }
 
+func TestCompactionThatMetDamage(t *testing.T) {
+	for name, tc := range map[string]struct {
+		change func(*StoreFacts)
+		want   api.StoreState
+	}{
+		"the damage is known":        {func(*StoreFacts) {}, api.StoreDamaged},
+		"nothing else reports it":    {func(f *StoreFacts) { f.DamagedFile = "" }, api.StoreStalled},
+		"the error is of a write":    {func(f *StoreFacts) { f.MetDamage = false }, api.StoreStalled},
+		"the disk also hangs":        {func(f *StoreFacts) { f.Call = api.Hanging }, api.StoreStalled},
+		"the disk rejects snapshots": {func(f *StoreFacts) { f.Snapshots.WriteError = "read-only file system" }, api.StoreStalled},
+	} {
+		facts := StoreFacts{WriteError: "compacting: corrupt", MetDamage: true, DamagedFile: "/data/raft/default/wal/1.wal"}
+		tc.change(&facts)
+		if got := JudgeStore(facts).State; got != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
+	}
+}
+
 func TestConditionOfOlderEngine(t *testing.T) {
 	s := &api.Store{Path: "/mnt/data", Failover: api.Failover{Sides: []api.Side{{Path: "/mnt"}}}}
 	for file, disk := range map[string]string{"/mnt/side/1/default/0.jnl": "/mnt", "/mnt/data/raft/default/fence": "/mnt/data"} {

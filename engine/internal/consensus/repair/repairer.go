@@ -114,16 +114,7 @@ func (p *Repairer) run(ctx context.Context) {
 }
 
 // diskHealthy reports whether the data disk can take the additional work of a scrub or a repair.
-func (p *Repairer) diskHealthy() bool {
-	c := p.r.Condition()
-	if c.State != api.StoreStalled {
-		return true
-	}
-	// A compaction that meets the damage is abandoned, but its error counts as a stall until the next write. In an idle cluster, only
-	// the repair's next round would cause that.
-	abandoned := c.WaitNS == 0 && c.SnapshotError == "" && p.r.Log().Status().PrimaryDamaged
-	return abandoned && p.opts.Findings.Oldest() != ""
-}
+func (p *Repairer) diskHealthy() bool { return p.r.Condition().State != api.StoreStalled }
 
 // step takes the next step of the repair, and reports whether it made progress.
 func (p *Repairer) step(ctx context.Context) bool {

@@ -166,6 +166,7 @@ func (l *Log) Facts() health.StoreFacts {
 		Call:           s.Hung,
 		WriteError:     s.PrimaryErr,
 		NoSpace:        s.PrimaryFull,
+		MetDamage:      s.PrimaryDamaged,
 		OnSide:         s.Active == api.Secondary,
 		KeepsUp:        s.KeepsUp,
 		AwaitsSnapshot: s.AwaitsSnapshot,
