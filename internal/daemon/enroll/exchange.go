@@ -91,7 +91,7 @@ func (k *Keeper) connect(ctx context.Context, address string, t trust) (_ *tls.C
 	}
 	_ = raw.Close() // the handshake's error is returned
 	if enrollproto.IsBusy(err) {
-		err = &enrollproto.Refusal{Why: "it is busy", Next: "The node retries. If this lasts, give the servers more CPU time.", Temporary: true}
+		err = &enrollproto.Refusal{Why: "it is busy", Next: "The node retries. If this lasts, give the servers more CPU time.", Temporary: true, Busy: true}
 	}
 	if errors.Is(err, errUntrusted) {
 		err = &enrollproto.Refusal{Why: err.Error() + ", so the token was not sent",

@@ -156,7 +156,10 @@ func (k *Keeper) Run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		k.report(failure)
+		passing := failure != nil && failure.Busy && delay < checkInterval // a fleet may be reconnecting
+		if !passing {
+			k.report(failure)
+		}
 		idle := jitter(checkInterval)
 		if failure == nil {
 			delay = minDelay
@@ -198,7 +201,9 @@ func (k *Keeper) check(ctx context.Context) (failure *enrollproto.Refusal, perma
 		}
 		switch r, refused := errors.AsType[*enrollproto.Refusal](err); {
 		case refused && (!responded || r.Temporary):
-			failure, responded = &enrollproto.Refusal{Why: fmt.Sprintf("server %s: %s", address, r.Why), Next: r.Next, Temporary: r.Temporary}, true
+			failure = new(*r)
+			failure.Why = fmt.Sprintf("server %s: %s", address, r.Why)
+			responded = true
 		case !responded:
 			failure.Why = fmt.Sprintf("server %s: %v", address, err)
 		}

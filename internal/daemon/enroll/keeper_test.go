@@ -40,6 +40,7 @@ type server struct {
 	t       *testing.T
 	issuer  atomic.Pointer[Issuer] // nil while it is down
 	refuses atomic.Bool
+	busy    atomic.Bool
 	tokens  atomic.Int32 // number of tokens that the server has received
 }
 
@@ -71,7 +72,11 @@ func (s *server) dial(context.Context, string) (net.Conn, error) {
 	near, far := net.Pipe()
 	go func() {
 		defer far.Close()
-		conn := tls.Server(far, issuer.TLS())
+		cfg := issuer.TLS()
+		if s.busy.Load() {
+			cfg = &tls.Config{GetConfigForClient: func(*tls.ClientHelloInfo) (*tls.Config, error) { return nil, enrollproto.ErrBusy }}
+		}
+		conn := tls.Server(far, cfg)
 		req, err := enrollproto.Read[enrollproto.Request](conn)
 		if err != nil {
 			return
@@ -136,6 +141,22 @@ func TestRenewal(t *testing.T) {
 		time.Sleep(checkInterval + time.Second)
 		if p, end := k.Problem(), k.Current().Leaf.NotAfter; p != nil || time.Now().After(end) {
 			t.Errorf("with a new token, the problem is %+v, and the certificate expires at %v", p, end)
+		}
+	})
+}
+
+func TestBusyServerIsAProblemOnlyIfThatLasts(t *testing.T) {
+	withServer(t, func(t *testing.T, s *server, ca *pki.CA) {
+		k := run(t, s.image(ca))
+		s.busy.Store(true)
+		k.HandshakeFailed()
+		time.Sleep(checkInterval)
+		if p := k.Problem(); p != nil {
+			t.Errorf("after a minute, the problem is %+v", p)
+		}
+		time.Sleep(2 * checkInterval)
+		if p := k.Problem(); p == nil || p.Why != "server a:8300: it is busy" {
+			t.Errorf("after three minutes, the problem is %+v", p)
 		}
 	})
 }

@@ -55,6 +55,8 @@ type Refusal struct {
 	Next string `json:"next"`
 	// Temporary means that the same request may succeed later.
 	Temporary bool `json:"temporary,omitempty"`
+	// Busy is set by the node for a handshake that IsBusy describes.
+	Busy bool `json:"-"`
 }
 
 // Error implements error.
