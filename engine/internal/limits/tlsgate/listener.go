@@ -5,6 +5,8 @@
 //
 // A turn covers the expensive part, from the arrival of the client's first message to the server's response. A handshake
 // is refused only before that, when it has cost almost nothing. Afterwards it does not wait again, and has its full time.
+//
+// On the server port, it also paces a fleet that connects (crowd.go) or sends (pace.go) at once.
 package tlsgate
 
 import (
@@ -36,12 +38,17 @@ type Options struct {
 	Exempt func(budget.Client) bool
 }
 
+func (o *Options) exempts(c budget.Client) bool { return o.Exempt != nil && o.Exempt(c) }
+
 // Listen returns a listener for use below TLS.
-func Listen(ln net.Listener, o Options) net.Listener { return &listener{ln, o} }
+func Listen(ln net.Listener, o Options) net.Listener {
+	return &listener{Listener: ln, Options: o, pacer: pacer{yielding: make(line, paceBatch)}}
+}
 
 type listener struct {
 	net.Listener
 	Options
+	pacer pacer
 }
 
 // Accept implements net.Listener.
@@ -63,6 +70,7 @@ type Conn struct {
 	cancel    context.CancelFunc
 	responded atomic.Bool
 	queued    atomic.Bool
+	paced     atomic.Bool
 	turn      atomic.Pointer[func()]    // ends the turn; nil without one
 	deadline  atomic.Pointer[time.Time] // of the handshake; may be nil
 
@@ -74,7 +82,11 @@ type Conn struct {
 // Read implements net.Conn.
 func (c *Conn) Read(b []byte) (int, error) {
 	if c.responded.Load() {
-		return c.Conn.Read(b)
+		n, err := c.Conn.Read(b)
+		if c.paced.Load() {
+			c.listener.pacer.await(c.open)
+		}
+		return n, err
 	}
 	c.endTurn()
 	n, err := c.Conn.Read(b)
@@ -91,13 +103,11 @@ func (c *Conn) Read(b []byte) (int, error) {
 // awaitTurn reports whether the handshake may continue.
 func (c *Conn) awaitTurn() bool {
 	l := c.listener
-	client := budget.Remote(c.RemoteAddr().String())
-	if l.Exempt != nil && l.Exempt(client) {
+	client := c.host()
+	if l.exempts(client) {
 		return true
 	}
-	c.queued.Store(true)
-	defer c.queued.Store(false)
-	start := time.Now()
+	defer c.beginWait()()
 	left := l.Timeout - c.waited
 	granted := c.takeTurn(client, min(left, PromptWait)) || c.takeTurn(latecomers, left-PromptWait)
 	if !granted {
@@ -106,11 +116,22 @@ func (c *Conn) awaitTurn() bool {
 		}
 		return false
 	}
-	c.waited += time.Since(start)
-	if deadline := c.deadline.Load(); deadline != nil && !deadline.IsZero() {
-		_ = c.Conn.SetDeadline(deadline.Add(c.waited)) // the next call reports a broken connection
-	}
 	return !socket.PeerClosed(c.Conn) // the caller may have timed out meanwhile
+}
+
+func (c *Conn) host() budget.Client { return budget.Remote(c.RemoteAddr().String()) }
+
+// beginWait starts a wait that does not count toward the handshake's deadline.
+func (c *Conn) beginWait() (end func()) {
+	c.queued.Store(true)
+	start := time.Now()
+	return func() {
+		c.queued.Store(false)
+		c.waited += time.Since(start)
+		if deadline := c.deadline.Load(); deadline != nil && !deadline.IsZero() {
+			_ = c.Conn.SetDeadline(deadline.Add(c.waited)) // the next call reports a broken connection
+		}
+	}
 }
 
 // takeTurn reports whether a turn was granted within timeout.

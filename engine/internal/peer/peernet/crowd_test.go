@@ -10,49 +10,21 @@ import (
 	"net"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/tlsgate"
 )
 
 func hostOf(i int) Addr { return Addr(fmt.Sprintf("192.0.2.%d:1", i)) }
 
-func TestCrowd(t *testing.T) {
-	const callers = 100
-	for name, tc := range map[string]struct {
-		hosts  int
-		late   time.Duration // how overdue the probe is
-		queued bool
-		want   int
-	}{
-		"an idle server":         {callers, maxLateness, false, callers},
-		"one that is behind":     {callers, 2 * maxLateness, false, minHostsPerSecond},
-		"one with a long queue":  {callers, 0, true, minHostsPerSecond},
-		"few hosts call it much": {minHostsPerSecond, 2 * maxLateness, true, callers},
-	} {
-		synctest.Test(t, func(t *testing.T) {
-			var c crowd
-			count := func(queued bool, now time.Time) (admitted int) {
-				for i := range callers {
-					if c.admit(budget.Remote(string(hostOf(i%tc.hosts))), queued, now) {
-						admitted++
-					}
-				}
-				return admitted
-			}
-			c.admit(budget.Remote(string(hostOf(0))), false, time.Now())
-			if got := count(tc.queued, time.Now().Add(lagProbe+tc.late)); got != tc.want {
-				t.Errorf("%s: %d are admitted, want %d", name, got, tc.want)
-			}
-			time.Sleep(2 * behindFor)
-			if got := count(false, time.Now()); got != callers {
-				t.Errorf("%s: %d are admitted afterwards", name, got)
-			}
-		})
-	}
+// An arrival is a listener with one connection.
+type arrival struct {
+	net.Listener
+	conn net.Conn
 }
+
+func (a arrival) Accept() (net.Conn, error) { return a.conn, nil }
 
 // noCertificates fails every handshake that is admitted.
 type noCertificates struct{ Security }
@@ -79,12 +51,19 @@ func TestBusyServerRefusesOnlyClientNodes(t *testing.T) {
 			refused bool
 		}{"a client node": {false, KindAPI, true}, "a server": {true, KindGossip, false}, "one without a cluster": {false, KindDiscovery, false}} {
 			busy, caller := start(true), start(tc.started)
-			busy.connecting.mu.late = time.Now()
-			for i := range 2 * minHostsPerSecond {
+			for range busy.handshakes.Size() {
+				inProgress, _ := net.Pipe()
+				busy.mu.conns[inProgress] = struct{}{}
+			}
+			for i := range 2 * tlsgate.MinHostsPerSecond {
 				near, far := net.Pipe()
-				go func() { _ = tls.Server(remoteConn{far, hostOf(i)}, busy.listenerTLS()).Handshake() }()
+				go func() {
+					conn, _ := busy.wrap(arrival{conn: remoteConn{far, hostOf(i)}}).Accept()
+					defer conn.Close()
+					_, _ = conn.Read(make([]byte, 1))
+				}()
 				_, err := caller.secure(t.Context(), near, "a", tc.kind)
-				if errors.Is(err, ErrBusy) != (tc.refused && i >= minHostsPerSecond) {
+				if errors.Is(err, ErrBusy) != (tc.refused && i >= tlsgate.MinHostsPerSecond) {
 					t.Errorf("caller %d, %s: %v", i, name, err)
 				}
 			}

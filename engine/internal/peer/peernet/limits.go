@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/portlimit"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/tlsgate"
 )
 
 // A connection to the server port is charged to its address until its handshake completes. After that, a server's
@@ -132,6 +133,9 @@ func (m *Mux) charged(p *preamble, serve func(net.Conn, string)) func(net.Conn, 
 			conn = admitted
 		}
 		handshake.Detach()
+		if gated, ok := handshake.NetConn().(*tlsgate.Conn); ok && p.kind == KindAPI {
+			gated.Pace()
+		}
 		serve(conn, from)
 	}
 }

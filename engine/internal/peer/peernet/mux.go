@@ -71,7 +71,7 @@ type Mux struct {
 	wg                 sync.WaitGroup
 
 	// Enrollments count separately, because a node of an earlier release checks its certificate after every refusal.
-	connecting, enrolling crowd
+	connecting, enrolling *tlsgate.Crowd
 
 	ctx    context.Context // of paths and tunnels
 	cancel context.CancelFunc
@@ -138,6 +138,7 @@ func NewMux(o Options) *Mux {
 		network: o.Network, node: o.Node, security: o.Security, revoker: o.Revoker, log: o.Logger.Named("server"),
 		handshakes: newHandshakePool(&o), gossip: newGossipPool(&o), gate: o.Gate, ledger: o.Ledger,
 		address: o.Address, processID: rand.Text(), onCopy: o.OnCopy, timeOfDay: o.TimeOfDay,
+		connecting: tlsgate.NewCrowd(), enrolling: tlsgate.NewCrowd(),
 	}
 	if m.timeOfDay == nil {
 		m.timeOfDay = time.Now
@@ -196,15 +197,17 @@ func (m *Mux) Listen(address string) error {
 	if err != nil {
 		return err
 	}
-	if m.security != nil {
-		ln = tlsgate.Listen(ln, tlsgate.Options{Gate: m.gate, Ledger: m.ledger, Timeout: HandshakeTimeout, Exempt: m.skipsQueue})
-	}
-	ln = m.handshakes.Listen(ln)
-	if m.security != nil {
-		ln = &securedListener{ln, fullRecords(m.listenerTLS()), m.security}
-	}
-	m.listeners = append(m.listeners, ln)
+	m.listeners = append(m.listeners, m.wrap(ln))
 	return nil
+}
+
+// wrap adds the limits of the server port and TLS to a listener.
+func (m *Mux) wrap(ln net.Listener) net.Listener {
+	if m.security == nil {
+		return m.handshakes.Listen(ln)
+	}
+	ln = tlsgate.Listen(ln, tlsgate.Options{Gate: m.gate, Ledger: m.ledger, Timeout: HandshakeTimeout, Exempt: m.skipsQueue})
+	return &securedListener{m.handshakes.Listen(ln), fullRecords(m.listenerTLS()), m.security}
 }
 
 // Addr returns the first address that Listen has bound.

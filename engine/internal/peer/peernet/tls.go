@@ -172,11 +172,11 @@ func (m *Mux) listenerTLS() *tls.Config {
 	return &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
 		switch {
 		case m.enrollment.Load() != nil && slices.Contains(hello.SupportedProtos, enrollproto.ALPN):
-			if !m.admits(&m.enrolling, hello) {
+			if !m.admits(m.enrolling, hello) {
 				return nil, ErrBusy
 			}
 			return (*m.enrollment.Load()).TLS(), nil
-		case !m.admits(&m.connecting, hello):
+		case !m.admits(m.connecting, hello):
 			return nil, ErrBusy
 		case nodes.GetConfigForClient != nil:
 			chosen, err := nodes.GetConfigForClient(hello)

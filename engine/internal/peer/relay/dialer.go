@@ -70,11 +70,11 @@ func (d *dialer) pause(addresses int, urgent bool, took time.Duration) time.Dura
 	return retry.Backoff{Min: minDialPause, Max: min(limit, maxDialPause)}.Delay(steps)
 }
 
-// fail records why an attempt has failed.
-func (d *dialer) fail(err error) {
+// fail records why an attempt has failed. The first attempts at all servers count as one refusal.
+func (d *dialer) fail(err error, first bool) {
 	switch {
 	case errors.Is(err, enrollproto.ErrBusy):
-		if time.Now().Before(d.resume) { // a first attempt at another server
+		if time.Now().Before(d.resume) || (first && d.refusals == 1) {
 			return
 		}
 		d.refusals++

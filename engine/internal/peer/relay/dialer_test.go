@@ -189,3 +189,16 @@ func TestHurrySearchesPastASilentServer(t *testing.T) {
 }
 
 func busy(*http.Request) (*http.Response, error) { return nil, enrollproto.ErrBusy }
+
+func TestFirstRefusalsCountOnce(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var d dialer
+		for i, first := range []bool{true, true, true, false} {
+			d.fail(enrollproto.ErrBusy, first)
+			time.Sleep(minBusyPause)
+			if pauses := time.Now().Before(d.resume); pauses == first {
+				t.Errorf("after refusal %d, the dialer still pauses: %t", i, pauses)
+			}
+		}
+	})
+}

@@ -302,7 +302,7 @@ func (w *watcher) end(err error) {
 	defer r.mu.Unlock()
 	switch w {
 	case l.dialing:
-		r.mu.dialer.fail(err)
+		r.mu.dialer.fail(err, w.first)
 		r.endDialLocked(l)
 	case l.watcher:
 		l.watcher = nil

@@ -1,0 +1,96 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package tlsgate
+
+import (
+	"net"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
+)
+
+func clientOf(host int) budget.Client {
+	return budget.Remote(hostConn{host: host}.RemoteAddr().String())
+}
+
+// accept returns both ends of a connection from a host.
+func accept(host int, o Options) (near net.Conn, accepted *Conn) {
+	near, far := net.Pipe()
+	conn, _ := Listen(arrival{conn: hostConn{far, host}}, o).Accept()
+	return near, conn.(*Conn)
+}
+
+func TestCrowd(t *testing.T) {
+	const callers = 100
+	for name, tc := range map[string]struct {
+		hosts  int
+		late   time.Duration // how overdue the probe is
+		queued bool
+		want   int
+	}{
+		"an idle server":         {callers, maxLateness, false, callers},
+		"one that is behind":     {callers, 2 * maxLateness, false, MinHostsPerSecond},
+		"one with a long queue":  {callers, 0, true, MinHostsPerSecond},
+		"few hosts call it much": {MinHostsPerSecond, 2 * maxLateness, true, callers},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			c := NewCrowd()
+			count := func(queued bool, now time.Time) (admitted int) {
+				for i := range callers {
+					if c.admit(clientOf(i%tc.hosts), queued, now) {
+						admitted++
+					}
+				}
+				return admitted
+			}
+			c.admit(clientOf(0), false, time.Now())
+			if got := count(tc.queued, time.Now().Add(lagProbe+tc.late)); got != tc.want {
+				t.Errorf("%s: %d are admitted, want %d", name, got, tc.want)
+			}
+			time.Sleep(2 * behindFor)
+			if got := count(false, time.Now()); got != callers {
+				t.Errorf("%s: %d are admitted afterwards", name, got)
+			}
+		})
+	}
+}
+
+// A refusal makes a client node back off, which would lengthen a failover that the server has the CPU time for.
+func TestCrowdWaitsForTheServerToCatchUp(t *testing.T) {
+	const callers = 300
+	for name, tc := range map[string]struct {
+		past, left time.Duration // of the time for which the process is behind
+		want       int64
+	}{
+		"it catches up":               {0, crowdWait / 2, callers},
+		"it stays behind":             {0, 2 * crowdWait, MinHostsPerSecond},
+		"it has been behind for long": {crowdWait, crowdWait / 2, MinHostsPerSecond},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			crowd, gate := NewCrowd(), cpugate.New(1, nil)
+			crowd.mu.late = time.Now().Add(tc.left - behindFor)
+			crowd.mu.since = time.Now().Add(-tc.past)
+			var admitted atomic.Int64
+			var handshakes sync.WaitGroup
+			for host := range callers {
+				_, conn := accept(host, Options{Gate: gate})
+				handshakes.Go(func() {
+					defer conn.Close()
+					if conn.Admit(crowd, false) {
+						admitted.Add(1)
+					}
+				})
+			}
+			handshakes.Wait()
+			if admitted.Load() != tc.want {
+				t.Errorf("%s: %d are admitted, want %d", name, admitted.Load(), tc.want)
+			}
+		})
+	}
+}
