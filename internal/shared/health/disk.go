@@ -35,13 +35,13 @@ func dataDisk(s *api.Store, now time.Time) []Finding {
 		f.Partition = s.Partitions[0].Name
 	}
 	log := &s.Failover
-	responds := log.PrimaryError == "" && !hangs(c)
+	responds := !failsWrites(s) && !hangs(c)
 	switch {
 	case c.State == api.StoreWorking:
 		return nil
 	case log.Active == api.Secondary && (responds || sideBridges(s)):
 		describeFailover(&f, s, now)
-	case log.PrimaryError != "":
+	case failsWrites(s):
 		f.Kind = DiskFailed
 		f.Summary = fmt.Sprintf("the data disk of %s is failing", s.Path)
 		f.Detail = log.PrimaryError

@@ -167,9 +167,14 @@ func Faulty(c api.Condition) bool {
 	return state != api.StoreWorking && state != api.StoreSlow
 }
 
+// failsWrites reports whether the log has an error of the data disk that the verdict does not attribute to damage.
+func failsWrites(s *api.Store) bool {
+	return s.Failover.PrimaryError != "" && ConditionOf(s).State != api.StoreDamaged
+}
+
 // LastingStall reports whether a store's data disk rejects writes, or has been stalled for longer than a busy machine explains.
 func LastingStall(s *api.Store) bool {
-	return s.Failover.PrimaryError != "" || time.Duration(ConditionOf(s).WaitNS) >= stallTime
+	return failsWrites(s) || time.Duration(ConditionOf(s).WaitNS) >= stallTime
 }
 
 // CatchingUp reports whether a store is stalled only by its backlog, so that waiting resolves the stall.

@@ -64,6 +64,10 @@ func TestCompactionThatMetDamage(t *testing.T) {
 		if got := JudgeStore(facts).State; got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
 		}
+		report := &api.Store{Condition: JudgeStore(facts), Failover: api.Failover{PrimaryError: facts.WriteError}}
+		if got := LastingStall(report); got != (tc.want == api.StoreStalled) {
+			t.Errorf("%s: LastingStall is %t", name, got)
+		}
 	}
 }
 
