@@ -48,6 +48,8 @@ const (
 	checkInterval = time.Minute
 	// minDelay is the shortest delay between two attempts.
 	minDelay = time.Second
+	// busyGrace is how long busy servers are no problem, because a fleet may be reconnecting.
+	busyGrace = time.Minute
 )
 
 // A Keeper holds and renews the certificate of a client node. It implements node.Security.
@@ -60,6 +62,8 @@ type Keeper struct {
 	keyID    string
 	renew    bool   // the certificate is from an earlier run, so the address or the token may have changed
 	last     string // address of the server that responded last
+
+	busySince time.Time // zero unless the last check found only busy servers
 
 	wake    chan struct{} // HandshakeFailed → Run; depth 1; never closed
 	problem atomic.Pointer[api.Problem]
@@ -156,10 +160,7 @@ func (k *Keeper) Run(ctx context.Context) {
 		if ctx.Err() != nil {
 			return
 		}
-		passing := failure != nil && failure.Busy && delay < checkInterval // a fleet may be reconnecting
-		if !passing {
-			k.report(failure)
-		}
+		k.report(failure)
 		idle := jitter(checkInterval)
 		if failure == nil {
 			delay = minDelay
@@ -173,7 +174,12 @@ func (k *Keeper) Run(ctx context.Context) {
 }
 
 func (k *Keeper) report(failure *enrollproto.Refusal) {
-	if failure == nil {
+	if failure == nil || !failure.Busy {
+		k.busySince = time.Time{}
+	} else if k.busySince.IsZero() {
+		k.busySince = time.Now()
+	}
+	if failure == nil || time.Since(k.busySince) < busyGrace {
 		k.problem.Store(nil)
 		return
 	}
@@ -200,8 +206,12 @@ func (k *Keeper) check(ctx context.Context) (failure *enrollproto.Refusal, perma
 			t.stored = stored // the server may have retired a CA before it refused
 		}
 		switch r, refused := errors.AsType[*enrollproto.Refusal](err); {
-		case refused && (!responded || r.Temporary):
+		case refused && responded && r.Busy:
+			failure.Temporary = true
+		case refused && (!responded || r.Temporary || failure.Busy):
+			temporary := r.Temporary || failure.Busy
 			failure = new(*r)
+			failure.Temporary = temporary
 			failure.Why = fmt.Sprintf("server %s: %s", address, r.Why)
 			responded = true
 		case !responded:
