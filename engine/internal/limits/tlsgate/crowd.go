@@ -63,10 +63,9 @@ func (c *Conn) Admit(among *Crowd, full bool) bool {
 	defer c.beginWait()()
 	ctx, cancel := context.WithTimeout(c.open, wait)
 	defer cancel()
-	if !among.waiting.enter(ctx) {
-		return false
+	if among.waiting.enter(ctx) { // otherwise it is asked once more
+		defer among.waiting.leave() // only with a turn, so that the next host is judged after this one's work has begun
 	}
-	defer among.waiting.leave()
 	for !among.admit(host, false, time.Now()) {
 		if !retry.Sleep(ctx, maxLateness) {
 			return false

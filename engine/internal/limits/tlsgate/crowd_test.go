@@ -74,15 +74,18 @@ func TestCrowdWaitsForTheServerToCatchUp(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			crowd, gate := NewCrowd(), cpugate.New(1, nil)
-			crowd.mu.late = time.Now().Add(tc.left - behindFor)
-			crowd.mu.since = time.Now().Add(-tc.past)
+			for at := -tc.past; at <= tc.left-behindFor; at += maxLateness { // late probes
+				crowd.mu.wakes = time.Now().Add(at - 2*maxLateness)
+				crowd.checkProbeLocked(time.Now().Add(at))
+			}
+			crowd.mu.wakes = time.Time{}
 			var admitted atomic.Int64
 			var handshakes sync.WaitGroup
 			for host := range callers {
-				_, conn := accept(host, Options{Gate: gate})
+				_, conn := accept(host, Options{Gate: gate, Timeout: PromptWait})
 				handshakes.Go(func() {
 					defer conn.Close()
-					if conn.Admit(crowd, false) {
+					if conn.awaitTurn() && conn.Admit(crowd, false) && conn.turn.Load() != nil {
 						admitted.Add(1)
 					}
 				})

@@ -6,6 +6,9 @@ package tlsgate
 import (
 	"errors"
 	"io"
+	"runtime"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 )
@@ -43,5 +46,20 @@ func TestReadWaitsForAFullBatch(t *testing.T) {
 				t.Errorf("%s: %v", name, err)
 			}
 		})
+	}
+}
+
+func TestBurstLetsOtherGoroutinesRun(t *testing.T) {
+	defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
+	p := pacer{yielding: make(line, paceBatch)}
+	var ran atomic.Bool
+	var other sync.WaitGroup
+	defer other.Wait()
+	other.Go(func() { ran.Store(true) })
+	for range 10 * paceBatch {
+		p.await(t.Context())
+	}
+	if !ran.Load() {
+		t.Error("ten batches of reads have overtaken a runnable goroutine")
 	}
 }

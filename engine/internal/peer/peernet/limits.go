@@ -121,6 +121,7 @@ func slotOf(conn net.Conn) *portlimit.Conn {
 func (m *Mux) charged(p *preamble, serve func(net.Conn, string)) func(net.Conn, string) {
 	m.mu.Lock()
 	exempt := p.kind != KindGossip || m.mu.nodes[p.from]
+	paced := p.kind == KindAPI && !m.mu.nodes[p.from]
 	m.mu.Unlock()
 	return func(conn net.Conn, from string) {
 		handshake := slotOf(conn)
@@ -133,7 +134,7 @@ func (m *Mux) charged(p *preamble, serve func(net.Conn, string)) func(net.Conn, 
 			conn = admitted
 		}
 		handshake.Detach()
-		if gated, ok := handshake.NetConn().(*tlsgate.Conn); ok && p.kind == KindAPI {
+		if gated, ok := handshake.NetConn().(*tlsgate.Conn); ok && paced {
 			gated.Pace()
 		}
 		serve(conn, from)
