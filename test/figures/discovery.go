@@ -141,7 +141,10 @@ func renderDiscovery(rec record) string {
 func (rows discoveryTable) compare(runs []run) (t table) {
 	for _, row := range rows {
 		ours, theirs := seriesOf(runs, row.name(), holdfast), seriesOf(runs, row.name(), peer)
-		ratios := ours.overUnpaired(theirs)
+		var ratios series
+		if row.figure != serverQuota {
+			ratios = ours.overUnpaired(theirs)
+		}
 		t = append(t, []string{
 			withSizes(runs, row.title), ours.cell(row.unit), theirs.cell(row.unit), ratios.cell(times),
 			better(ratios, row.moreIsBetter, "**Consul**"),

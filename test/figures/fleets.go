@@ -47,8 +47,11 @@ var idleRows = discoveryTable{
 	{"idle/cluster", "client node: bytes per second", "The same: additional traffic per second", kilobytes, false},
 }
 
+// serverQuota is a condition of its workload, so no system is better at it.
+const serverQuota = "CPU quota of a server"
+
 var restartRows = discoveryTable{
-	{"keywatch/restart", "CPU quota of a server", "All servers restart under that fleet: CPU quota of each per second", millis, false},
+	{"keywatch/restart", serverQuota, "All servers restart under that fleet: CPU quota of each per second", millis, false},
 	{"keywatch/restart", "time to the first write", "The same: time until the first write", millis, false},
 	{"keywatch/restart", "time to the last watcher", "The same: time until every node has a later change", millis, false},
 	{"keywatch/restart", "elections", "The same: elections", plain, false},

@@ -184,5 +184,6 @@ func (f *keyFleet) stop() {
 		}
 	}
 	f.running.Wait()
+	clear(f.agents)
 	f.started = 0
 }

@@ -20,6 +20,7 @@ var (
 	serverQuota    = figure{"CPU quota of a server", perSecondCPU}
 	firstWrite     = figure{"time to the first write", millis}
 	newTerms       = figure{"elections", count}
+	termsOnLeaving = figure{"elections when all disconnect", count}
 	newConnections = figure{"new connections per node", count}
 )
 
@@ -66,8 +67,24 @@ func keyWatchRestart(ctx context.Context, t *trial) error {
 		if err == nil {
 			t.record(newTerms, float64(term-termBefore))
 		}
-		return errors.Join(failed, err)
+		if err := errors.Join(failed, err); err != nil {
+			return err
+		}
+		return f.disconnect(ctx, term)
 	})
+}
+
+// disconnect stops all nodes at once, and counts the elections that follow.
+func (f *keyFleet) disconnect(ctx context.Context, termBefore uint64) error {
+	f.stop()
+	if err := sleep(ctx, 10*f.t.duration); err != nil {
+		return err
+	}
+	term, err := f.t.term(ctx)
+	if err == nil {
+		f.t.record(termsOnLeaving, float64(term-termBefore))
+	}
+	return err
 }
 
 // restartServers measures from the start of the servers until every node has received a later change.
