@@ -28,10 +28,11 @@ func (ns Nodes) HealthAs(roles map[string]health.Role) health.Verdict {
 var errNoMachine = errors.New("its machine does not exist")
 
 // WithMissing adds the nodes that the specs name and ns lacks, as unreachable.
-func (ns Nodes) WithMissing() Nodes {
+// It adds client nodes only if clients is set.
+func (ns Nodes) WithMissing(clients bool) Nodes {
 	all := maps.Clone(ns)
-	for name := range ns.roles() {
-		if _, ok := all[name]; !ok {
+	for name, role := range ns.roles() {
+		if _, ok := all[name]; !ok && (clients || role != health.Client) {
 			all[name] = Node{Name: name, Err: errNoMachine}
 		}
 	}

@@ -49,7 +49,7 @@ func TestHealth(t *testing.T) {
 				nodes["b"] = *tc.b
 			}
 			var got []string
-			for _, f := range nodes.WithMissing().Health().Findings {
+			for _, f := range nodes.WithMissing(true).Health().Findings {
 				got = append(got, string(f.Severity)+" "+f.Problem())
 				if f.BlocksStop("a") {
 					t.Errorf("a non-voter blocks a restart: %v", f)

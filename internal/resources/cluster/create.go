@@ -91,7 +91,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	}
 
 	// From here on, resources may exist that only the state records, so save it first.
-	m.ID, m.Location = types.StringValue(w.ID), types.StringValue(w.Want.Location.String())
+	m.ID, m.Location = types.StringValue(w.ID), m.ServerLocation(ctx, types.StringNull(), &resp.Diagnostics)
 	resp.Diagnostics.Append(observation{effective: map[string]effectiveNode{}, ready: []string{}}.set(ctx, &m)...)
 	m.Endpoints, m.CACertificate = types.MapValueMust(types.StringType, nil), types.StringNull()
 	if m.PlannedOperations.IsUnknown() {

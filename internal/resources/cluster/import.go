@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"net"
 	"slices"
 	"strings"
 
@@ -60,7 +61,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	d := f.Cluster
 	set("id", f.id)
 	set("name", d.Name)
-	set("location", where.String())
+	set("location", where.Where(func(name string) bool { return !d.Nodes[name].Client }).String())
 	switch {
 	case where.Project != "":
 		set("gce", f.gce)
@@ -165,6 +166,7 @@ func find(ctx context.Context, p platform.Platform, where spec.Location) (*impor
 	}
 	f.log = plan.MostCommon(f.logs())
 	f.nodes = f.objects()
+	where = withClients(where, nodes)
 	if p := f.checkAllServersListed(where); p != nil {
 		return nil, p
 	}
@@ -178,6 +180,25 @@ func find(ctx context.Context, p platform.Platform, where spec.Location) (*impor
 		return nil, err
 	}
 	return f, nil
+}
+
+// withClients adds the client nodes that an SSH location omits. They get their cluster address, and a server's user and port.
+func withClients(where spec.Location, nodes observe.Nodes) spec.Location {
+	where.Machines = maps.Clone(where.Machines)
+	for _, name := range nodes.Names() {
+		server, overSSH := where.Machines[name]
+		s := nodes[name].Status.Spec
+		if !overSSH || s == nil || s.IsClient() {
+			continue
+		}
+		for _, c := range s.Clients {
+			if _, listed := where.Machines[c.Name]; !listed {
+				host, _, _ := net.SplitHostPort(c.Address) // the agent has validated it
+				where.Machines[c.Name] = spec.Machine{User: server.User, Port: server.Port, Address: host}
+			}
+		}
+	}
+	return where
 }
 
 // logs returns the log store configuration of each server.

@@ -78,7 +78,7 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, c chang
 	ds := &resp.Diagnostics
 	old := c.Old
 	want := c.Want
-	m.Location = plannedLocation(ctx, m, ds)
+	m.Location = m.ServerLocation(ctx, was.Location, ds)
 	if m.RestoreFrom.IsNull() || loss.Doubt != "" {
 		// This is only a warning, because Terraform plans before it destroys, and an error would block the destroy. An apply
 		// still fails: the difference in ready_nodes makes it call rebuild, which returns the error.

@@ -143,7 +143,7 @@ func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Clust
 	if c.Want.Location.Remote() { // a local cluster gets a new binary with its next change
 		now = withUpgrades(now, result.Operations)
 	}
-	m.Location = types.StringValue(c.Want.Location.String())
+	m.Location = m.ServerLocation(ctx, was.Location, ds)
 	ds.Append(planComputed(ctx, m, was, c.Want, now, result.Specs, plan.Moves(c.Old, c.Want))...)
 	m.PlannedOperations, m.CACertificate = was.PlannedOperations, was.CACertificate
 	ds.Append(resp.Plan.Set(ctx, m)...)

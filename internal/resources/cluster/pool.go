@@ -102,7 +102,7 @@ func (r *Pool) Read(ctx context.Context, req resource.ReadRequest, resp *resourc
 
 // servers observes the cluster of a pool.
 func (r *Pool) servers(ctx context.Context, c config.Pool) (run.Servers, error) {
-	found, err := r.shared.env.ReachConfigured(ctx, nil, types.StringValue(c.ClusterLocation), c.ClusterID)
+	found, err := r.shared.env.ReachServers(ctx, nil, types.StringValue(c.ClusterLocation), c.ClusterID)
 	if err != nil {
 		return run.Servers{}, err
 	}

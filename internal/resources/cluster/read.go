@@ -130,7 +130,7 @@ func (r *Resource) read(ctx context.Context, req resource.ReadRequest, resp *res
 	for _, s := range v.warnings {
 		resp.Diagnostics.Append(diags.Warning(s))
 	}
-	m.Location = types.StringValue(d.Location.String())
+	m.Location = m.ServerLocation(ctx, m.Location, &resp.Diagnostics)
 	resp.Diagnostics.Append(v.set(ctx, &m)...)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 }

@@ -24,7 +24,6 @@ func hideUncertain(ctx context.Context, m, was *model.Cluster, unknown spec.Unkn
 	if len(unknown) == 0 {
 		return
 	}
-	m.Location = plannedLocation(ctx, m, ds)
 	m.PlannedOperations = types.ListUnknown(types.StringType)
 	m.ReadyNodes = types.ListUnknown(types.StringType)
 	if len(was.Pending.Elements()) > 0 || !m.Pending.Equal(was.Pending) {
@@ -70,14 +69,6 @@ func withOutcomes(ctx context.Context, m *model.Cluster, want spec.Cluster, ops 
 		nodes[o.Node] = n
 	}
 	return plannedEffective(ctx, want.Names(), nodes, ds)
-}
-
-// plannedLocation returns the attribute location, which is unknown if a part of it is.
-func plannedLocation(ctx context.Context, m *model.Cluster, ds *diag.Diagnostics) types.String {
-	if where, ok := m.DesiredLocation(ctx, ds); ok {
-		return types.StringValue(where.String())
-	}
-	return types.StringUnknown()
 }
 
 // onUnknownMachine returns n without the values that its machine determines rather than the configuration.

@@ -37,7 +37,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	}
 	defer recordApplied(ctx, w, resp.Private, &resp.Diagnostics)
 	defer r.saveHostKeys(ctx, w.Want.Location, resp.Private, &resp.Diagnostics)
-	m.Location = types.StringValue(w.Want.Location.String())
+	m.Location = m.ServerLocation(ctx, was.Location, &resp.Diagnostics)
 	w.ID = m.ID.ValueString()
 	expect(w.Platform, w.ID)
 	if mine.Loss != nil {

@@ -152,7 +152,7 @@ func (d *DataSource) Read(ctx context.Context, req datasource.ReadRequest, resp 
 		return
 	}
 	nodes := observe.Settled(ctx, c.Platform, slices.Sorted(maps.Keys(c.Machines)))
-	result := nodes.WithMissing().Health()
+	result := nodes.WithMissing(c.Location.Machines == nil).Health() // a location over SSH need not list the client nodes
 	m.Name, m.ID, m.Leader = types.StringValue(c.Name), types.StringValue(c.ID), types.StringValue(result.Leaders[health.DefaultPartition])
 	m.verdict, m.Nodes, m.OnSecondary = verdictOf(result), map[string]node{}, []string{}
 	for _, name := range nodes.Names() {

@@ -14,6 +14,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -69,14 +71,28 @@ func LocationOf(local *LocalObject, location types.String) (spec.Location, error
 
 // ReachConfigured is like Reach, but takes the "local" and "location" attributes of a configuration.
 func (e *Env) ReachConfigured(ctx context.Context, local *LocalObject, location types.String, id string) (*Cluster, error) {
+	return e.reachConfigured(ctx, local, location, id, platform.Platform.Observe)
+}
+
+// ReachServers is like ReachConfigured, for a caller that needs no client node.
+func (e *Env) ReachServers(ctx context.Context, local *LocalObject, location types.String, id string) (*Cluster, error) {
+	return e.reachConfigured(ctx, local, location, id, func(p platform.Platform, ctx context.Context) (map[string]platform.Machine, error) {
+		if at, ok := p.(*gce.Platform); ok { // the only platform that logs in to machines that its location does not list
+			return at.ObserveServers(ctx)
+		}
+		return p.Observe(ctx)
+	})
+}
+
+func (e *Env) reachConfigured(ctx context.Context, local *LocalObject, location types.String, id string, list machineLister) (*Cluster, error) {
 	l, err := LocationOf(local, location)
 	if err != nil {
 		return nil, err
 	}
 	if local != nil {
-		return e.reach(ctx, l, id, "local.directory")
+		return e.reach(ctx, l, id, "local.directory", list)
 	}
-	return e.Reach(ctx, l, id)
+	return e.reach(ctx, l, id, "location", list)
 }
 
 // LocationValidator returns a validator that rejects strings that spec.ParseLocation cannot parse.

@@ -49,7 +49,7 @@ func (e *Env) Client(ctx context.Context, t Target) (*api.Client, error) {
 	if t.Direct() {
 		return e.directClient(Addresses(t.Endpoints))
 	}
-	c, err := e.ReachConfigured(ctx, t.Local, t.Location, t.ClusterID.ValueString())
+	c, err := e.ReachServers(ctx, t.Local, t.Location, t.ClusterID.ValueString())
 	if err != nil {
 		return nil, err
 	}

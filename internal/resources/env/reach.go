@@ -21,6 +21,7 @@ import (
 // Cluster is an existing cluster that was found by its location.
 type Cluster struct {
 	Name, ID string
+	Location spec.Location
 	Platform platform.Platform
 	Machines map[string]platform.Machine
 }
@@ -30,11 +31,14 @@ var ErrClusterNotFound = errors.New("the cluster does not exist")
 
 // Reach finds the cluster at l. If id is not empty, the cluster must have that ID.
 func (e *Env) Reach(ctx context.Context, l spec.Location, id string) (*Cluster, error) {
-	return e.reach(ctx, l, id, "location")
+	return e.reach(ctx, l, id, "location", platform.Platform.Observe)
 }
 
+// A machineLister returns the machines that a caller needs.
+type machineLister func(platform.Platform, context.Context) (map[string]platform.Machine, error)
+
 // reach implements Reach. Errors about the location refer to the given attribute.
-func (e *Env) reach(ctx context.Context, l spec.Location, id, attribute string) (*Cluster, error) {
+func (e *Env) reach(ctx context.Context, l spec.Location, id, attribute string, list machineLister) (*Cluster, error) {
 	p, err := e.Open(l)
 	if err != nil {
 		return nil, err
@@ -51,7 +55,7 @@ func (e *Env) reach(ctx context.Context, l spec.Location, id, attribute string) 
 			Why:  fmt.Sprintf("%s holds the cluster %q with the id %s, but cluster_id is %s", l, name, found, id),
 			Next: "Specify the location of the intended cluster."}
 	}
-	machines, err := p.Observe(ctx)
+	machines, err := list(p, ctx)
 	if err != nil {
 		return nil, err
 	}
@@ -59,7 +63,7 @@ func (e *Env) reach(ctx context.Context, l spec.Location, id, attribute string) 
 		return nil, &problem.Error{Field: attribute, What: "All data of the cluster is lost", Why: "no server in " + l.String() + " has a data disk", Err: ErrClusterNotFound,
 			Next: "Set restore_from of the holdfast_cluster and apply."}
 	}
-	return &Cluster{Name: name, ID: found, Platform: p, Machines: machines}, nil
+	return &Cluster{Name: name, ID: found, Location: l, Platform: p, Machines: machines}, nil
 }
 
 // lostData reports whether the cluster has lost all of its data. On remote platforms, it skips the query if any machine

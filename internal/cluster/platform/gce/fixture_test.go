@@ -193,6 +193,10 @@ func (m *reached) Stop(_ context.Context, c platform.Cluster, _ string, progress
 	return nil
 }
 
+func (m *reached) ObserveExcept(ctx context.Context, _ []string) (map[string]platform.Machine, error) {
+	return m.Observe(ctx)
+}
+
 func (m *reached) Close() error { return nil }
 
 // open returns a platform for the project, with the changes applied to the test configuration.

@@ -375,6 +375,15 @@ func (p *Platform) onGCE(c platform.Cluster) platform.Cluster {
 // Observe implements platform.Platform. A machine that does not run, or that cannot be reached, is
 // listed without disks.
 func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, error) {
+	return p.observe(ctx, true)
+}
+
+// ObserveServers is like Observe, but logs in to no client node.
+func (p *Platform) ObserveServers(ctx context.Context) (map[string]platform.Machine, error) {
+	return p.observe(ctx, false)
+}
+
+func (p *Platform) observe(ctx context.Context, clients bool) (map[string]platform.Machine, error) {
 	machines := map[string]platform.Machine{}
 	have, err := p.client.Observe(ctx, p.cfg)
 	if err != nil {
@@ -401,7 +410,13 @@ func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, er
 	if err != nil || way == nil {
 		return machines, err
 	}
-	on, err := way.Observe(ctx)
+	var omitted []string
+	for _, i := range have.Instances {
+		if !clients && i.Labels[model.LabelStores] == "0" {
+			omitted = append(omitted, i.Node())
+		}
+	}
+	on, err := way.ObserveExcept(ctx, omitted)
 	for name, m := range on {
 		m.Zone = machines[name].Zone
 		machines[name] = m

@@ -110,7 +110,13 @@ func (p *Platform) Adopt(ctx context.Context) (name, id string, ok bool, err err
 // Observe implements platform.Platform. It reports the most recently requested disks. A machine that is unreachable or
 // has lost its record is listed without disks.
 func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, error) {
-	all := p.identifyAll(ctx, p.names(), (*node).try)
+	return p.ObserveExcept(ctx, nil)
+}
+
+// ObserveExcept is like Observe, but neither contacts nor lists the named nodes.
+func (p *Platform) ObserveExcept(ctx context.Context, omitted []string) (map[string]platform.Machine, error) {
+	others := slices.DeleteFunc(p.names(), func(name string) bool { return slices.Contains(omitted, name) })
+	all := p.identifyAll(ctx, others, (*node).try)
 	_, ok, err := all.owningCluster()
 	machines := map[string]platform.Machine{}
 	if err != nil || !ok {

@@ -9,6 +9,7 @@ package model
 
 import (
 	"context"
+	"maps"
 
 	"github.com/hashicorp/terraform-plugin-framework-timeouts/resource/timeouts"
 	"github.com/hashicorp/terraform-plugin-framework/attr"
@@ -184,6 +185,26 @@ func (m *Cluster) DesiredLocation(ctx context.Context, diags *diag.Diagnostics) 
 		diags.Append(refused("The location of the cluster cannot be read", err))
 	}
 	return l, err == nil
+}
+
+// ServerLocation returns the attribute location, which is unknown if a part of it is. It omits client nodes, so that their changes
+// reach no dependent resource. Those that the previous value names stay, because releases up to 0.4 listed all nodes.
+func (m *Cluster) ServerLocation(ctx context.Context, previous types.String, diags *diag.Diagnostics) types.String {
+	servers := *m
+	if !m.SSH.IsNull() && !m.Nodes.IsUnknown() {
+		was, _ := spec.ParseLocation(previous.ValueString()) // a new cluster has none
+		nodes := m.Nodes.Elements()
+		maps.DeleteFunc(nodes, func(name string, v attr.Value) bool {
+			node, _ := v.(types.Object)
+			_, listed := was.Machines[name]
+			return !listed && types.BoolValue(false).Equal(node.Attributes()["server"])
+		})
+		servers.Nodes = types.MapValueMust(m.Nodes.ElementType(ctx), nodes)
+	}
+	if where, ok := servers.DesiredLocation(ctx, diags); ok {
+		return types.StringValue(where.String())
+	}
+	return types.StringUnknown()
 }
 
 // FullyKnown reports whether a value has no unknown parts.

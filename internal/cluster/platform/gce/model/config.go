@@ -53,6 +53,8 @@ type Place struct {
 type Connected interface {
 	platform.Stopper
 	io.Closer
+
+	ObserveExcept(ctx context.Context, omitted []string) (map[string]platform.Machine, error)
 }
 
 // These types describe a cluster's machines, and are shared with package spec.
