@@ -81,3 +81,21 @@ func TestAccClient(t *testing.T) {
 		}},
 	})
 }
+
+// TestAccBrokenClient changes a key while another program has the port of a client node.
+func TestAccBrokenClient(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, true)
+	const nodes = "nodes = { a = {}, x = { server = false } }\ntls = {}"
+	resource.Test(t, resource.TestCase{
+		ProtoV6ProviderFactories: s.providers(),
+		Steps: []resource.TestStep{{
+			Config: s.withPool(nodes, "old", ""),
+		}, {
+			PreConfig:          func() { s.takePort("x") },
+			Config:             s.withPool(nodes, "new", ""),
+			Check:              resource.TestCheckResourceAttr("holdfast_kv.k", "value", "new"),
+			ExpectNonEmptyPlan: true,
+		}},
+	})
+}

@@ -64,6 +64,8 @@ type Agent struct {
 	Put         *agentapi.Spec // the latest spec, excluding dry runs
 	// Due are more operations that every dry run lists.
 	Due []agentapi.Operation
+	// Failures are the problems of every spec, which the status does not show.
+	Failures []agentapi.Problem
 	// Rejection, if set, is the result of every dry run.
 	Rejection error
 	// OnSpec, if set, is called with each spec, excluding dry runs.
@@ -93,12 +95,19 @@ func (a *Agent) PutSpec(_ context.Context, s *agentapi.Spec, _ agentapi.Secrets,
 		if a.OnSpec != nil {
 			a.OnSpec(s)
 		}
-		return agentapi.SpecResult{}, nil
+		return agentapi.SpecResult{Problems: a.Failures}, nil
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	ops := append([]agentapi.Operation{{Part: agentapi.PartDisks, Lost: a.Lost}}, a.Due...)
 	return agentapi.SpecResult{DryRun: true, Operations: ops}, a.Rejection
+}
+
+// Pending implements agentapi.Backend.
+func (a *Agent) Pending(context.Context) (agentapi.Pending, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return agentapi.Pending{Operations: a.Due}, nil
 }
 
 // PKI implements agentapi.Backend.

@@ -65,6 +65,7 @@ type Apply struct {
 	Notices  []problem.Error
 	Step     func(format string, args ...any)
 	reported reportedOps
+	causes   agentCauses
 	reboots  reboots
 	// rebuilds is set by Rebuild.
 	rebuilds bool
@@ -92,6 +93,8 @@ func (w *Apply) gracePeriod(err error) time.Duration {
 	_, engine := errors.AsType[*observe.EngineError](err)
 	_, passes := errors.AsType[retryingError](err)
 	switch {
+	case errors.Is(err, errCutOff): // a client node pauses between its attempts to connect
+		return gracePeriodSSH
 	case !w.Want.Location.Remote():
 		return gracePeriod
 	case errors.Is(err, agentapi.ErrUnreachable):

@@ -23,7 +23,7 @@ import (
 
 // This file decides which nodes an apply works on. It skips a member that was down before it changed anything, and that the
 // platform cannot bring back, while the others are a quorum. A node that fails later is never skipped, because the apply
-// may have broken it.
+// may have broken it. A client node is also skipped if its engine was not serving, and cannot be repaired.
 
 // membership is the state of the cluster's members at the start of an apply, updated as nodes join and leave.
 type membership struct {
@@ -31,6 +31,8 @@ type membership struct {
 	listed map[string]agentapi.Server
 	// silent are the nodes whose agents did not respond.
 	silent []string
+	// brokenClients are the client nodes that did not serve.
+	brokenClients []string
 	// joining are the nodes that the leader does not list yet. No health check can wait for them.
 	joining []string
 	// left are the nodes that this apply has removed.
@@ -86,7 +88,11 @@ func (w *Apply) survey(ctx context.Context) {
 			m.listed[name] = s
 		}
 	}
+	ready := nodes.Health().Ready
 	for _, name := range nodes.Names() {
+		if _, member := m.listed[name]; member && w.Want.Nodes[name].Client && !slices.Contains(ready, name) {
+			m.brokenClients = append(m.brokenClients, name)
+		}
 		if !nodes[name].Reachable() {
 			m.silent = append(m.silent, name)
 		}
@@ -145,6 +151,16 @@ func (w *Apply) onAvailable(ctx context.Context, call func(platform.Cluster) err
 			w.members.setUnavailable(name, down[name])
 		}
 	}
+}
+
+// skipBroken makes the apply do without a failing client node that was already broken, and reports whether it did.
+func (w *Apply) skipBroken(name string, why error) bool {
+	if w.Restore || !slices.Contains(w.members.brokenClients, name) || slices.Contains(w.Required, name) {
+		return false
+	}
+	w.Step("node %s: it cannot be repaired; continue without it", name)
+	w.members.setUnavailable(name, why)
+	return true
 }
 
 // maySkip reports whether the apply can also do without the named nodes.

@@ -4,6 +4,7 @@
 package run
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,8 +31,12 @@ func (w *Apply) waitFor(ctx context.Context, names []string) error {
 	defer tick.Stop()
 	var last error // why the cluster was not ready at the previous poll
 	for {
+		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return w.members.whyUnavailable(name) != nil })
 		nodes := observe.Agents(ctx, w.Platform, names)
 		verdict := nodes.Health()
+		for name, n := range nodes {
+			w.causes.note(name, n.Status.Problems)
+		}
 		why := notReady(nodes, verdict)
 		if why == nil {
 			if why = nodes.Linearizable(ctx, w.Platform); why == nil {
@@ -58,7 +63,7 @@ func (w *Apply) waitFor(ctx context.Context, names []string) error {
 					w.Step("node %s: it is not a full member of the cluster yet: %s", name, waits)
 				}
 			}
-			err := trouble(n, verdict)
+			err := cmp.Or(trouble(n, verdict), w.stillCutOff(name, verdict))
 			if err == nil {
 				if !slices.ContainsFunc(n.Partitions(), func(p api.Partition) bool { return p.Leader == "" }) { // a server that was removed runs briefly, too
 					delete(since, name)
@@ -68,7 +73,7 @@ func (w *Apply) waitFor(ctx context.Context, names []string) error {
 			if _, ok := since[name]; !ok {
 				since[name] = now
 			}
-			if now.Sub(since[name]) >= w.gracePeriod(err)+readTime(n) {
+			if now.Sub(since[name]) >= w.gracePeriod(err)+readTime(n) && !w.skipBroken(name, err) {
 				return err
 			}
 		}
@@ -81,6 +86,17 @@ func (w *Apply) waitFor(ctx context.Context, names []string) error {
 		case <-tick.C:
 		}
 	}
+}
+
+var errCutOff = errors.New("the client reaches no leader")
+
+// stillCutOff returns an error for a client node that was already broken, and does not reach the leader that the servers have.
+func (w *Apply) stillCutOff(name string, verdict health.Verdict) error {
+	cutOff := slices.ContainsFunc(verdict.Of(name), func(f health.Finding) bool { return f.Kind == health.CutOff })
+	if cutOff && slices.Contains(w.members.brokenClients, name) {
+		return fmt.Errorf("node %s: %w", name, errCutOff)
+	}
+	return nil
 }
 
 // readTime returns how long a starting engine may take to read its data, regardless of how its predecessor exited.

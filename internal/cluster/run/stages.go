@@ -36,6 +36,9 @@ func (w *Apply) converge(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := w.checkHostWork(ctx); err != nil {
+		return err
+	}
 	w.warnOfOpenBootstrap(ctx)
 	outcome := plan.Outcome(w.Want, w.withoutPlatformDone(ctx), w.Skipped())
 	w.Notices = append(w.Notices, outcome.Warnings...)
