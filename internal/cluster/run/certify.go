@@ -42,21 +42,24 @@ func (w *Apply) certify(ctx context.Context) (err error) {
 // certifyBefore gives the other nodes their certificates before a machine is stopped, which may have no agent. A change of CAs
 // that would disconnect a node resumes in its own stage. But a new machine can only get a certificate of the new external CA,
 // so it is not created while the others cannot be made to trust that.
-func (w *Apply) certifyBefore(ctx context.Context, stop platform.Stop) (err error) {
+func (w *Apply) certifyBefore(ctx context.Context, stops ...platform.Stop) (err error) {
 	switch {
 	case w.Want.HasOwnCA():
 		err = w.rotate(ctx)
 	case w.Want.TLS != nil:
 		absent := w.inactive()
-		if !slices.Contains(absent, stop.Node) && w.stillSilent(ctx, stop.Node) {
-			absent = append(absent, stop.Node)
+		for _, stop := range stops {
+			if !slices.Contains(absent, stop.Node) && w.stillSilent(ctx, stop.Node) {
+				absent = append(absent, stop.Node)
+			}
 		}
 		err = w.installExternal(ctx, absent)
 	}
 	if err == nil {
 		return nil
 	}
-	if errors.Is(err, rotation.ErrSilent) && (w.Want.HasOwnCA() || (!stop.Replaces && !w.hasNewMachine(ctx))) {
+	replaces := slices.ContainsFunc(stops, func(s platform.Stop) bool { return s.Replaces })
+	if errors.Is(err, rotation.ErrSilent) && (w.Want.HasOwnCA() || (!replaces && !w.hasNewMachine(ctx))) {
 		return nil
 	}
 	return fmt.Errorf("certificates: %w", err)

@@ -31,7 +31,7 @@ func (w *Apply) holdReboots(ctx context.Context, stops []platform.Stop) []platfo
 	return now
 }
 
-// reboot reboots machines like any other stop: one at a time, while the others serve.
+// reboot reboots machines like any other stop, while the others serve.
 func (w *Apply) reboot(ctx context.Context) error {
 	if !w.reboots.held && len(w.Plan.Of(plan.KindReboot)) == 0 {
 		return nil

@@ -8,21 +8,22 @@ import (
 	"context"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
-// machines creates or updates machines, disks and agents. Machines are stopped or replaced one at a time, while the
-// others serve. A replaced node must be healthy again before the next one is stopped.
+// machines creates or updates machines, disks and agents. Servers are stopped or replaced one at a time, and client nodes
+// in batches, while the others serve. A replaced node must be healthy again before the next one is stopped.
 func (w *Apply) machines(ctx context.Context) (map[string]platform.Machine, error) {
 	if p, ok := w.Platform.(platform.Stopper); ok && !w.members.leaverDown {
 		if err := step.Run(ctx, w.stops(p), w.steps()); err != nil {
 			return nil, err
 		}
 	}
-	return w.ensure(ctx, "")
+	return w.ensure(ctx)
 }
 
 // request returns what the apply requests from the platform.
@@ -39,10 +40,10 @@ func (w *Apply) request() platform.Cluster {
 // report reports a platform's progress.
 func (w *Apply) report(line string) { w.Step("%s", line) }
 
-// ensure sets up the available machines, except that of the named node.
-func (w *Apply) ensure(ctx context.Context, except string) (machines map[string]platform.Machine, err error) {
+// ensure sets up the available machines, except those of the named nodes.
+func (w *Apply) ensure(ctx context.Context, except ...string) (machines map[string]platform.Machine, err error) {
 	err = w.onAvailable(ctx, func(c platform.Cluster) (err error) {
-		c.Nodes = slices.DeleteFunc(c.Nodes, func(n platform.Node) bool { return n.Name == except })
+		c.Nodes = slices.DeleteFunc(c.Nodes, func(n platform.Node) bool { return slices.Contains(except, n.Name) })
 		machines, err = w.Platform.Ensure(ctx, c, w.report)
 		return err
 	})
@@ -60,6 +61,7 @@ func (w *Apply) clean(ctx context.Context) error {
 
 // stops returns a function that yields the next step that stops or replaces a machine.
 func (w *Apply) stops(p platform.Stopper) func(context.Context) (*step.Step, error) {
+	var clientsDone []string
 	return func(ctx context.Context) (*step.Step, error) {
 		var left []platform.Stop
 		err := w.onAvailable(ctx, func(c platform.Cluster) (err error) {
@@ -86,6 +88,12 @@ func (w *Apply) stops(p platform.Stopper) func(context.Context) (*step.Step, err
 		if w.Want.Pool != nil {
 			return s, nil // the pool has decided that it can spare the node
 		}
+		if w.Want.Nodes[stop.Node].Client {
+			batch := w.clientBatch(stop, left, len(clientsDone))
+			s = w.stopClients(p, batch, clientsDone)
+			clientsDone = append(clientsDone, nodesOf(batch)...)
+			return s, w.ensureOthers(ctx, batch...)
+		}
 		if d := w.withLeaving(); d.Voters() == 1 && d.Nodes[stop.Node].Voter {
 			return s, nil // no other voter could serve meanwhile
 		}
@@ -98,6 +106,57 @@ func (w *Apply) stops(p platform.Stopper) func(context.Context) (*step.Step, err
 	}
 }
 
+// clientBatch returns the stop of a client node, and those of others that are made together with it.
+func (w *Apply) clientBatch(first platform.Stop, left []platform.Stop, done int) []platform.Stop {
+	batch := []platform.Stop{first}
+	for _, s := range left {
+		if len(batch) < plan.ClientBatch(done) && w.Want.Nodes[s.Node].Client && !slices.Contains(nodesOf(batch), s.Node) {
+			batch = append(batch, s)
+		}
+	}
+	return batch
+}
+
+// stopClients returns the step that stops the machines of client nodes together. Those of earlier batches must serve again, so
+// that a change that breaks them reaches few.
+func (w *Apply) stopClients(p platform.Stopper, batch []platform.Stop, earlier []string) *step.Step {
+	names := nodesOf(batch)
+	var ops plan.Operations
+	for _, stop := range batch {
+		ops = append(ops, plan.StopOperation(stop))
+	}
+	areBack := func(nodes []plan.Node, _ string) (why string) {
+		for _, n := range nodes {
+			excused := slices.Contains(w.members.brokenClients, n.Name) || slices.Contains(names, n.Name)
+			if slices.Contains(earlier, n.Name) && !excused && n.Down() {
+				why = cmp.Or(why, plan.Serves(nodes, n.Name))
+			}
+		}
+		return why
+	}
+	stopOne := func(ctx context.Context, name string) error {
+		c := w.request() // without the rest of the batch, whose machines the rollback of a failure would start
+		c.Nodes = slices.DeleteFunc(c.Nodes, func(n platform.Node) bool { return n.Name != name && slices.Contains(names, n.Name) })
+		s := &step.Step{Do: func(ctx context.Context) error { return p.Stop(ctx, c, name, w.report) }}
+		if batch[slices.Index(names, name)].Replaces {
+			w.stopEngineFirst(s, name)
+		}
+		return s.Do(ctx)
+	}
+	return &step.Step{
+		Text:         strings.Join(ops.Lines(), "\n"),
+		Precondition: gate(w, areBack, ""),
+		Do:           func(ctx context.Context) error { return each(ctx, names, stopOne) },
+	}
+}
+
+func nodesOf(stops []platform.Stop) (names []string) {
+	for _, s := range stops {
+		names = append(names, s.Node)
+	}
+	return names
+}
+
 // nextStop chooses one of the remaining stops. A machine that is down goes first: the stop may repair it, and no other may
 // stop until then. Then come those that were down at the start of the apply.
 func (w *Apply) nextStop(ctx context.Context, left []platform.Stop) platform.Stop {
@@ -108,20 +167,24 @@ func (w *Apply) nextStop(ctx context.Context, left []platform.Stop) platform.Sto
 	return left[max(0, first)]
 }
 
-// ensureOthers sets up all nodes except the one that is about to be stopped, so that nodes on replaced machines rejoin
+// ensureOthers sets up all nodes except those that are about to be stopped, so that nodes on replaced machines rejoin
 // first. Only agents without a spec get one. Other spec changes are applied later.
-func (w *Apply) ensureOthers(ctx context.Context, stop platform.Stop) error {
-	machines, err := w.ensure(ctx, stop.Node)
+func (w *Apply) ensureOthers(ctx context.Context, stops ...platform.Stop) error {
+	stopping := nodesOf(stops)
+	machines, err := w.ensure(ctx, stopping...)
 	if err != nil {
 		return err
 	}
 	machines = maps.Clone(machines)
-	machines[stop.Node] = platform.Machine{Name: stop.Node, Address: stop.Address} // the other nodes' specs need its address
-	others := slices.DeleteFunc(w.active(), func(name string) bool { return name == stop.Node })
+	for _, stop := range stops {
+		machines[stop.Node] = platform.Machine{Name: stop.Node, Address: stop.Address} // the other nodes' specs need its address
+	}
+	w.made = machines // the certificates of client nodes name their addresses
+	others := slices.DeleteFunc(w.active(), func(name string) bool { return slices.Contains(stopping, name) })
 	if err := each(ctx, others, w.awaitIdle); err != nil {
 		return err
 	}
-	if err := w.certifyBefore(ctx, stop); err != nil {
+	if err := w.certifyBefore(ctx, stops...); err != nil {
 		return err
 	}
 	err = each(ctx, others, func(ctx context.Context, name string) error {

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -19,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
 // replacing is a platform that replaces machines. A new machine's agent has no spec, and its engine starts some time
@@ -27,6 +29,7 @@ type replacing struct {
 	*clustertest.Platform
 	left []string // nodes that have yet to be replaced
 	did  []string
+	mu   sync.Mutex // for concurrent stops
 }
 
 func (p *replacing) Stops(context.Context, platform.Cluster, func(string)) ([]platform.Stop, error) {
@@ -38,6 +41,8 @@ func (p *replacing) Stops(context.Context, platform.Cluster, func(string)) ([]pl
 }
 
 func (p *replacing) Stop(_ context.Context, _ platform.Cluster, node string, _ func(string)) error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.did = append(p.did, "stop "+node)
 	p.left = slices.DeleteFunc(p.left, func(n string) bool { return n == node })
 	p.Agents[node].Set(func(s *agentapi.Status) { s.Spec, s.Engine = nil, agentapi.Engine{State: agentapi.EngineNone} })
@@ -125,6 +130,39 @@ func TestNextStop(t *testing.T) {
 			got := w.nextStop(t.Context(), []platform.Stop{{Node: "a"}, {Node: "b"}, {Node: "c"}})
 			if got.Node != tc.want {
 				t.Errorf("node %s stops first, want %s", got.Node, tc.want)
+			}
+		})
+	}
+}
+
+// TestClientStops checks that the batches double, and that a client node that does not return stops the rollout.
+func TestClientStops(t *testing.T) {
+	for broken, want := range map[string][]string{
+		"":  {"ensure uvwxyz", "ensure twxyz", "ensure tuv", "ensure tuvwxyz"},
+		"t": {"ensure uvwxyz", "ensure twxyz"},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			d := spec.Cluster{Nodes: map[string]spec.Node{}}
+			p := &replacing{Platform: &clustertest.Platform{Agents: map[string]*clustertest.Agent{}}, left: strings.Split("tuvwxyz", "")}
+			w := &Apply{Platform: p, Want: d, Step: t.Logf}
+			serving := agentapi.Status{Spec: &agentapi.Spec{}, Engine: agentapi.Engine{State: agentapi.EngineRunning, Leader: "a"}}
+			for _, name := range p.left {
+				d.Nodes[name] = spec.Node{Client: true}
+				w.Plan = append(w.Plan, plan.StopOperation(platform.Stop{Node: name}))
+				a := &clustertest.Agent{State: serving}
+				if name != broken {
+					a.OnSpec = func(*agentapi.Spec) { a.Set(func(st *agentapi.Status) { *st = serving }) }
+				}
+				p.Agents[name] = a
+			}
+			p.Machines = clustertest.Machines(d)
+			p.Serve(t)
+			if _, err := w.machines(t.Context()); (err != nil) != (broken != "") {
+				t.Errorf("with the broken node %q: got %v", broken, err)
+			}
+			rounds := slices.DeleteFunc(p.did, func(s string) bool { return strings.HasPrefix(s, "stop") })
+			if diff := cmp.Diff(want, rounds); diff != "" {
+				t.Error(diff)
 			}
 		})
 	}
