@@ -21,6 +21,10 @@ func Diff(from, to *Spec) []Change {
 	if to != nil {
 		node = to.Node
 	}
+	if from != nil && to != nil && slices.Equal(from.Clients, to.Clients) { // flattening them for every node takes quadratic time
+		from, to = new(*from), new(*to)
+		from.Clients, to.Clients = nil, nil
+	}
 	changes := append(reordered(from, to), Compare(flatten(from), flatten(to), node)...)
 	for i := range changes {
 		changes[i].Restart = changes[i].Restart && from != nil
