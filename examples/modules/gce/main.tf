@@ -99,6 +99,7 @@ resource "holdfast_cluster" "this" {
   gossip_key_version          = var.gossip_key_version
   http_config                 = var.http_config
   http_hosts                  = var.http_hosts
+  moved_to_pool               = var.moved_to_pool
   leader_placement            = var.leader_placement
   limits                      = var.limits
   log                         = var.log

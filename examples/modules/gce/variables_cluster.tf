@@ -254,6 +254,12 @@ variable "max_query_time" {
   default     = null
 }
 
+variable "moved_to_pool" {
+  description = "Client nodes that keep running when they are removed from `nodes`, because a pool takes them over."
+  type        = list(string)
+  default     = null
+}
+
 variable "node_meta" {
   description = "Metadata of every node in the catalog."
   type        = map(string)
