@@ -32,7 +32,7 @@ subcategory() {
   case ${1##*/} in
     acl_*) echo ACLs ;;
     client_certificate.md) echo Certificates ;;
-    cluster*.md | image.md | snapshot.md | stores.md) echo Clusters ;;
+    client_pool.md | cluster*.md | image.md | snapshot.md | stores.md) echo Clusters ;;
     kv*.md) echo Keys ;;
   esac
 }
