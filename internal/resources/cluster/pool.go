@@ -144,7 +144,10 @@ func (r *Pool) dedicated(d spec.Cluster) (platform.Platform, func(), error) {
 func (r *Pool) record(ctx context.Context, w *run.Pool, state *tfsdk.State, in private, ds *diag.Diagnostics) plan.Observation {
 	seen := run.ObservePool(ctx, w.Platform, w.ID, w.Want)
 	last, _ := load[poolRecord](ctx, in, recordKey, ds)
-	store(ctx, in, recordKey, poolRecord{w.Servers.Baseline(last.Baseline, w.ID, w.Want, seen), w.Servers.Parent}, ds)
+	parent := w.Servers.Parent
+	unrelated := func(name string) bool { return !w.Want.Nodes[name].Client } // a change of those would show as drift of the pool
+	parent.Nodes = slices.DeleteFunc(slices.Clone(parent.Nodes), unrelated)
+	store(ctx, in, recordKey, poolRecord{w.Servers.Baseline(last.Baseline, w.ID, w.Want, seen), parent}, ds)
 	r.shared.saveHostKeys(ctx, w.Want.Location, in, ds)
 	ready := seen.Nodes.Health().Ready
 	unready := slices.DeleteFunc(w.Want.Names(), func(name string) bool { return slices.Contains(ready, name) })
