@@ -24,6 +24,7 @@ func TestServerLocation(t *testing.T) {
 		"a": {Address: new("10.0.0.1")}, "old": {Address: new("10.0.0.2"), Server: new(false)}, "new": {Server: new(false)},
 	})...)
 	ds.Append(state.SetAttribute(ctx, path.Root("nodes").AtMapKey("new").AtName("address"), types.StringUnknown())...)
+	ds.Append(state.SetAttribute(ctx, path.Root("nodes").AtMapKey("a").AtName("reboot_trigger"), types.StringUnknown())...)
 	var m Cluster
 	ds.Append(state.Get(ctx, &m)...)
 	for previous, want := range map[string]string{"": servers, servers: servers, all: all} {

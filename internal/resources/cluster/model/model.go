@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 	"github.com/hashicorp/terraform-plugin-framework/types/basetypes"
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
@@ -199,12 +200,34 @@ func (m *Cluster) ServerLocation(ctx context.Context, previous types.String, dia
 			_, listed := was.Machines[name]
 			return !listed && types.BoolValue(false).Equal(node.Attributes()["server"])
 		})
+		for name, v := range nodes {
+			nodes[name] = loginOf(ctx, v)
+		}
 		servers.Nodes = types.MapValueMust(m.Nodes.ElementType(ctx), nodes)
 	}
 	if where, ok := servers.DesiredLocation(ctx, diags); ok {
 		return types.StringValue(where.String())
 	}
 	return types.StringUnknown()
+}
+
+// loginOf returns a node without the attributes that are no part of a location, so that these may be unknown.
+func loginOf(ctx context.Context, v attr.Value) attr.Value {
+	node, _ := v.(types.Object)
+	if node.IsNull() || node.IsUnknown() {
+		return v
+	}
+	all := node.Attributes()
+	for name, kind := range node.AttributeTypes(ctx) {
+		switch name {
+		case "server", "address", "cluster_address", "port", "user", "host_keys", "instance_id":
+		case "voter": // it cannot be null
+			all[name] = types.BoolValue(true)
+		default:
+			all[name], _ = kind.ValueFromTerraform(ctx, tftypes.NewValue(kind.TerraformType(ctx), nil)) // null fits every type
+		}
+	}
+	return types.ObjectValueMust(node.AttributeTypes(ctx), all)
 }
 
 // FullyKnown reports whether a value has no unknown parts.
