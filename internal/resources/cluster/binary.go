@@ -19,18 +19,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// existing describes the cluster in a state, as a source of its binary. It is zero for a new cluster.
+// existing describes the cluster in a state, as a source of its binary. A new cluster has no servers.
 type existing struct {
 	plan.Installed
 
 	location spec.Location
+	// mayAdopt is set for a creation that does not destroy a cluster first.
+	mayAdopt bool
 }
 
 // existingOf returns what a state has recorded about the cluster's binary.
 func existingOf(ctx context.Context, was *model.Cluster, state private, ds *diag.Diagnostics) existing {
 	rec, _ := load[record](ctx, state, recordKey, ds)
 	old, _ := was.Desired(ctx, ds)
-	return existing{installedOf(rec.Baseline, old), old.Location}
+	return existing{Installed: installedOf(rec.Baseline, old), location: old.Location}
 }
 
 func installedOf(b plan.Baseline, d spec.Cluster) plan.Installed {
@@ -64,7 +66,12 @@ func (r *Resource) binary(ctx context.Context, want spec.Cluster, current existi
 	}
 	from := run.Binaries{Local: local, Installed: current.Installed}
 	if len(current.Servers) == 0 {
-		return from.For(ctx, want)
+		path, err := from.For(ctx, want)
+		if !errors.Is(err, plan.ErrNoPinnedBinary) || !current.mayAdopt || !r.exists(ctx, want) {
+			return path, err
+		}
+		from.Installed = installedOf(plan.Baseline{}, want) // the state is lost, so a majority of the servers decides
+		current.location = want.Location
 	}
 	p, openErr := r.env.Open(withCurrentMachines(current.location, want.Location)) // a server that leaves can be the source too
 	if openErr == nil {
@@ -77,6 +84,16 @@ func (r *Resource) binary(ctx context.Context, want spec.Cluster, current existi
 	return path, err
 }
 
+// exists reports whether the location is known to hold a cluster with the configured name.
+func (r *Resource) exists(ctx context.Context, want spec.Cluster) bool {
+	p, err := r.env.Open(want.Location)
+	if err != nil {
+		return false
+	}
+	name, _, found, err := p.Adopt(ctx)
+	return err == nil && found && name == want.Name
+}
+
 // plannedBinary is like binary, for the plan of a change.
 func (r *Resource) plannedBinary(ctx context.Context, c change) (string, error) {
 	if c.BinaryUnknown() {
@@ -84,7 +101,7 @@ func (r *Resource) plannedBinary(ctx context.Context, c change) (string, error) 
 	}
 	want := c.Want
 	want.Location = c.Observable().Location
-	path, err := r.binary(ctx, want, existing{installedOf(*c.Recorded, c.Old), c.Old.Location})
+	path, err := r.binary(ctx, want, existing{Installed: installedOf(*c.Recorded, c.Old), location: c.Old.Location})
 	if err != nil || path == "" {
 		return "", err
 	}

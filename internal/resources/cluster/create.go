@@ -22,7 +22,7 @@ import (
 func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var m model.Cluster
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
-	w := r.newApply(ctx, &m, req.Config, existing{}, &resp.Diagnostics)
+	w := r.newApply(ctx, &m, req.Config, existing{mayAdopt: true}, &resp.Diagnostics)
 	if w == nil {
 		return
 	}

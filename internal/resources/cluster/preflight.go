@@ -56,7 +56,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	if r.env.ReadOnly { // observers cannot inspect machines that have no agent
 		return
 	}
-	binary, err := r.binary(ctx, want, existing{})
+	binary, err := r.binary(ctx, want, existing{mayAdopt: !replaces})
 	switch {
 	case errors.Is(err, env.ErrUnknown):
 		return
