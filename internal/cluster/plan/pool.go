@@ -140,7 +140,8 @@ func (u Update) ConcernsPools(ops Operations) bool {
 		moves := u.Old.Location.Machines[name].Cluster() != u.Want.Location.Machines[name].Cluster()
 		return moves || u.unknownOf(name, "address") || u.Old.Nodes[name].Voter != u.Want.Nodes[name].Voter
 	})
-	return changesList || len(onServers.Of(KindCreate, KindLeave, KindUpgrade, KindRotateCA)) > 0
+	mayChange := u.BinaryUnknown() || u.Unknown.Any("tls.ca_rotation", "nodes.#", "nodes.*.voter") // the second plan cannot add a pool
+	return changesList || mayChange || len(onServers.Of(KindCreate, KindLeave, KindUpgrade, KindRotateCA)) > 0
 }
 
 // removed returns the sorted names of the nodes that leave the cluster.

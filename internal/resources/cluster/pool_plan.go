@@ -106,11 +106,14 @@ func planPoolApply(ctx context.Context, ops plan.Operations, shown types.List, r
 func followNotice(upgrade plan.Build) problem.Error {
 	p := problem.Error{What: "The pool follows a change of its cluster", Why: "its nodes get the cluster's servers and CA after the cluster has changed",
 		Next: "If the CA or all servers are replaced, the nodes cannot connect until then."}
-	if upgrade.Sum != "" {
-		p.Why += ". They also get its new binary, and their engines restart in batches"
+	if upgrade != (plan.Build{}) {
+		p.Why += ". They also get any new binary, and their engines then restart in batches"
 	}
 	return p
 }
+
+// unknownBuild stands for a binary that is not known until the apply.
+var unknownBuild = plan.Build{Version: "unknown"}
 
 // notifyPools lets the pools of a cluster follow its planned operations.
 func (r *Resource) notifyPools(u plan.Update, ops plan.Operations, seen plan.Observation) {
@@ -120,6 +123,9 @@ func (r *Resource) notifyPools(u plan.Update, ops plan.Operations, seen plan.Obs
 	var upgrade plan.Build
 	if len(ops.Of(plan.KindUpgrade)) > 0 {
 		upgrade = plan.Build{Sum: seen.Binary, Version: seen.BinaryVersion}
+	}
+	if u.BinaryUnknown() {
+		upgrade = unknownBuild
 	}
 	r.env.Changes.Add(u.ID, upgrade)
 }
