@@ -8,6 +8,7 @@ package gce
 import (
 	"context"
 	"crypto/rand"
+	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -16,7 +17,9 @@ import (
 	"time"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
+	"golang.org/x/crypto/ssh"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/containers"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
@@ -26,7 +29,7 @@ import (
 
 // provide creates what the new nodes of c need before the plan.
 func (w *edited) provide(c edits.Config) {
-	for node, n := range c.Nodes {
+	for node, n := range c.AllNodes() {
 		_, exists := w.zones[node]
 		w.zones[node] = edits.Zone
 		if exists || c.Shape == edits.GCE {
@@ -34,7 +37,7 @@ func (w *edited) provide(c edits.Config) {
 		}
 		w.newDisk(w.t, node, "data", 10)
 		w.newDisk(w.t, node, "side", 25)
-		if c.Shape == edits.SSH {
+		if c.Shape == edits.SSH || n.Role == edits.Pooled {
 			must(w.t, w.create(w.t.Context(), node, n.Machine.Address()))
 			w.awaitBoot(node)
 		}
@@ -143,6 +146,20 @@ func (w *edited) LostKeys() string {
 	return ""
 }
 
+func (w *edited) Keys() (pairs []api.KVPair) {
+	for _, node := range w.applied.Names() {
+		if out, err := w.console(node, "timeout 10 holdfast kv get -json -recurse "+edits.Managed); err == nil {
+			must(w.t, json.Unmarshal([]byte(out), &pairs))
+			break
+		}
+	}
+	return pairs
+}
+
+func (w *edited) PublicKey() string {
+	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(w.signer.PublicKey())))
+}
+
 // Differs compares only the raft configuration.
 func (w *edited) Differs(c edits.Config) string {
 	servers := c.Names(edits.Voter, edits.NonVoter)
@@ -187,9 +204,9 @@ func (w *edited) inspect(node string) traces {
 // inspectAll inspects the nodes whose engines run, except for those whose machines the other provider is about to delete.
 func (w *edited) inspectAll() map[string]traces {
 	all := map[string]traces{}
-	for node, was := range w.applied.Nodes {
+	for node, was := range w.applied.AllNodes() {
 		n, stays := w.planned.Nodes[node]
-		if w.planned.Shape == edits.Foreign && (!stays || n.Machine != was.Machine) {
+		if w.planned.Shape == edits.Foreign && was.Role != edits.Pooled && (!stays || n.Machine != was.Machine) {
 			continue
 		}
 		if found := w.inspect(node); found[edits.EngineStopped] != "" {

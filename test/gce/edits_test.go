@@ -9,6 +9,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"maps"
 	"net/http"
 	"net/http/httptest"
 	"os"
@@ -23,7 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
-// editsVariable has the seed of TestEdits, and enables it.
+// editsVariable has the seed of TestEdits, and enables it. The seed 0 selects edits.Tour.
 const editsVariable = "HOLDFAST_TEST_EDITS"
 
 // TestEdits is the property test of package edits, with Terraform and containers.
@@ -41,7 +42,12 @@ func TestEdits(t *testing.T) {
 		t.Fatalf("the shape %q is not one of %v", shape, edits.Shapes)
 	}
 	t.Logf("make testedits-terraform SHAPE=%s SEED=%d", shape, seed)
-	history, err := edits.Run(newEdited(t), shape, seed, 3)
+	var history string
+	if seed == 0 {
+		history, err = edits.Tour(newEdited(t), shape)
+	} else {
+		history, err = edits.Run(newEdited(t), shape, edits.Everything, seed, 3)
+	}
 	if err != nil {
 		t.Error(err)
 	}
@@ -53,6 +59,7 @@ type edited struct {
 	*foreign
 	otherProvider    string // its URL
 	planned, applied edits.Config
+	createsKey       bool // in the last plan
 	killed           []string
 	acknowledged     []string // keys
 }
@@ -102,8 +109,21 @@ resource "terraform_data" "vm" {
 }
 `
 
+// forContainers returns c without what containers cannot do: reach a backup's storage, and grow a mounted file system.
+func forContainers(c edits.Config) edits.Config {
+	c.Values = maps.Clone(c.Values)
+	omitted := func(path string) bool { return path == "backup" || path == "side_disk.size_gb" }
+	maps.DeleteFunc(c.Values, func(path string, _ any) bool { return omitted(path) })
+	c.Unknown = slices.DeleteFunc(slices.Clone(c.Unknown), omitted)
+	if size, ok := c.Store()["disk.size_gb"].(int); ok {
+		c.Values["stores"] = c.WithStore("disk.size_gb", min(size, 10))
+	}
+	return c
+}
+
 // write writes the configuration and the provider's binary.
 func (w *edited) write(c edits.Config) {
+	c = forContainers(c)
 	encode := func(v any) []byte {
 		text, err := json.Marshal(v)
 		must(w.t, err)
@@ -126,37 +146,67 @@ func (w *edited) write(c edits.Config) {
 		}
 	}
 	w.tf.File(w.t, "main.tf", fmt.Sprintf(aroundEdited, w.tf.Path, w.keyFile, encode(vms), w.otherProvider))
-	w.tf.File(w.t, "cluster.tf.json", fmt.Sprintf(`{"resource": {"holdfast_cluster": {"this": %s}}}`, encode(c.Arguments(hide, own))))
+	var resources []any
+	for _, address := range c.Addresses() {
+		body := c.DependentArguments(address, "${"+edits.ClusterAddress+".location}", "${"+edits.ClusterAddress+".id}")
+		if address == edits.ClusterAddress {
+			body = c.Arguments(hide, own)
+		}
+		kind, name, _ := strings.Cut(address, ".")
+		resources = append(resources, map[string]any{kind: map[string]any{name: body}})
+	}
+	w.tf.File(w.t, resourcesFile, fmt.Sprintf(`{"resource": %s}`, encode(resources)))
 }
 
 func (w *edited) Plan(c edits.Config) edits.Plan {
 	w.planned = c
 	w.provide(c)
 	w.write(c)
+	return w.plan()
+}
+
+// plan plans the files of the working directory.
+func (w *edited) plan() edits.Plan {
 	code, out := w.tf.Run(w.t, "plan", "-json", "-out=saved", "-detailed-exitcode", "-input=false")
-	switch code {
-	case 0:
-		return edits.Plan{}
-	case 2:
-	default:
-		return edits.Plan{Refusal: "Error: " + diagnostics(out, "error")}
+	warnings := diagnostics(out, "warning")
+	p := edits.Plan{Texts: []string{diagnostics(out, "error"), warnings}}
+	if code == 0 {
+		return p
+	}
+	if code != 2 {
+		p.Refusal = "Error: " + diagnostics(out, "error")
+		return p
 	}
 	var saved struct {
 		Changes []struct {
-			Change struct {
-				After struct {
-					Operations []string `json:"planned_operations"`
+			Address, Type string
+			Change        struct {
+				Actions []string
+				After   struct {
+					Operations         []string `json:"planned_operations"`
+					Pending, Effective json.RawMessage
 				}
 			}
 		} `json:"resource_changes"`
 	}
 	must(w.t, json.Unmarshal([]byte(w.tf.Must(w.t, 0, "show", "-json", "saved")), &saved))
+	w.createsKey = false
 	for _, resource := range saved.Changes {
-		if lines := resource.Change.After.Operations; lines != nil {
-			return edits.Plan{Changes: out, Lines: lines}
+		action := resource.Change.Actions[0]
+		if action == "no-op" || resource.Type == "terraform_data" {
+			continue
+		}
+		after := resource.Change.After
+		w.createsKey = w.createsKey || (action == "create" && resource.Type == "holdfast_kv")
+		p.Changes = out
+		p.Changed = append(p.Changed, resource.Address)
+		p.Texts = append(p.Texts, strings.Join(after.Operations, "\n"), string(after.Pending), string(after.Effective))
+		p.Lines = append(p.Lines, after.Operations...)
+		if after.Operations == nil && resource.Address == edits.ClusterAddress {
+			p.Lines = append(p.Lines, strings.Split(warnings, "\n")...)
 		}
 	}
-	return edits.Plan{Changes: out, Lines: strings.Split(diagnostics(out, "warning"), "\n")}
+	return p
 }
 
 // diagnostics returns those of one severity from the output of a command with -json.
@@ -188,7 +238,7 @@ func (w *edited) Apply(stop edits.Interruption) (o edits.Outcome) {
 	o.Interrupted = stop.After > 0 && w.reaches(apply, stop.After)
 	switch {
 	case !o.Interrupted:
-	case stop.Kill && w.planned.Shape != edits.Foreign: // the state would also lose the other provider's machines
+	case stop.Kill && w.planned.Shape != edits.Foreign && !w.createsKey: // the state would also lose the other provider's machines, or the key
 		apply.Kill()
 	default:
 		apply.Interrupt()
@@ -200,6 +250,7 @@ func (w *edited) Apply(stop edits.Interruption) (o edits.Outcome) {
 	}
 	o.Outage = endWrites()
 	o.Disruptions = w.disruptions(before)
+	o.Texts = []string{diagnostics(out, "error"), diagnostics(out, "warning")}
 	o.Log = []string{w.tf.Progress()}
 	w.applied = w.planned
 	return o

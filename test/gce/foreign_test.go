@@ -137,10 +137,11 @@ func (f *foreign) create(ctx context.Context, node, address string) error {
 	if !f.late.Load() {
 		disks = append(disks, f.disk(node, "data"))
 	}
+	key := strings.TrimSpace(string(ssh.MarshalAuthorizedKey(f.signer.PublicKey())))
 	op, err := f.instances.Insert(ctx, &computepb.InsertInstanceRequest{Project: f.project, Zone: zone, InstanceResource: &computepb.Instance{
 		Name: &name, MachineType: new("zones/" + zone + "/machineTypes/n2-standard-4"), Disks: disks,
 		NetworkInterfaces: []*computepb.NetworkInterface{{Network: new("global/networks/default"), NetworkIP: &address}},
-		Metadata:          &computepb.Metadata{Items: []*computepb.Items{{Key: new("ssh-keys"), Value: new("ops:" + strings.TrimSpace(string(ssh.MarshalAuthorizedKey(f.signer.PublicKey()))))}}},
+		Metadata:          &computepb.Metadata{Items: []*computepb.Items{{Key: new("ssh-keys"), Value: new("ops:" + key + "\ndeploy:" + key)}}},
 	}})
 	return finished(ctx, op, err)
 }

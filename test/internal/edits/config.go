@@ -34,6 +34,7 @@ const (
 	Voter    Role = "voter"
 	NonVoter Role = "non-voter"
 	Client   Role = "client"
+	Pooled   Role = "node of the pool"
 )
 
 // Node is one entry of the attribute nodes.
@@ -62,7 +63,7 @@ const (
 	Fail       = "exit 1"
 )
 
-// Config is the configuration of a holdfast_cluster.
+// Config is the configuration of a holdfast_cluster, and of the resources that depend on it.
 type Config struct {
 	Shape Shape
 	Nodes map[string]Node
@@ -72,6 +73,11 @@ type Config struct {
 	Unknown []string
 	// Build numbers the provider's holdfast binary.
 	Build int
+	// Dependents has the arguments of keys and prefixes by address, without location and cluster_id. They are replaced, never modified.
+	Dependents map[string]map[string]any
+	// PoolNodes are those of a holdfast_client_pool, which exists unless they are empty. PoolValues are replaced, never modified.
+	PoolNodes  map[string]Node
+	PoolValues map[string]any
 }
 
 // Version returns the version of a build.
@@ -107,6 +113,8 @@ func Initial(shape Shape) Config {
 func (c Config) clone() Config {
 	c.Nodes = maps.Clone(c.Nodes)
 	c.Values = maps.Clone(c.Values)
+	c.Dependents = maps.Clone(c.Dependents)
+	c.PoolNodes = maps.Clone(c.PoolNodes)
 	c.Unknown = nil
 	return c
 }
@@ -134,7 +142,7 @@ func (c Config) Arguments(hide func(any) any, own map[string]any) map[string]any
 			flat[prefix+"voter"] = false
 		case Client:
 			flat[prefix+"server"] = false
-		case Voter:
+		case Voter, Pooled:
 		}
 	}
 	for _, path := range c.Unknown {

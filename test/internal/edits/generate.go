@@ -21,6 +21,8 @@ type edit struct {
 	reach reach
 	// risky is set if the plan may refuse the edit even for a healthy cluster.
 	risky bool
+	// dared is set if it is meant to be refused. An unknown value would postpone that until the apply.
+	dared bool
 }
 
 // reach is how much of the cluster an edit involves.
@@ -35,7 +37,9 @@ const (
 // source supplies random choices, and values that a sequence has not used yet.
 type source struct {
 	*rand.Rand
-	serial int
+	serial    int
+	scope     Scope
+	publicKey string // of the provider
 }
 
 func (s *source) next() int {
@@ -64,7 +68,7 @@ var tolerant = []move{
 	{2, "", func(e *edit) { e.add(Client) }},
 	{4, "", (*edit).replaceDead},
 	{2, "", (*edit).removeDead},
-	{1, GCE, func(e *edit) { e.trigger("gce.labels.release") }},
+	{1, GCE, func(e *edit) { e.set("gce.labels.release", "v"+strconv.Itoa(e.next())) }},
 	{1, GCE, func(e *edit) { e.trigger("gce.metadata.release") }},
 }
 
@@ -106,6 +110,9 @@ func (e *edit) generate() {
 	}
 	for len(e.text) < moves {
 		switch {
+		case e.scope == Everything && e.oneIn(2):
+			group := wideMoves[e.IntN(len(wideMoves))]
+			e.makeMove(group.moves, group.reach)
 		case e.oneIn(4), e.dead != "" && e.oneIn(2):
 			e.makeMove(tolerant, needsQuorum)
 		case e.oneIn(2):
@@ -114,7 +121,7 @@ func (e *edit) generate() {
 			e.makeMove(disruptive, stopsServers)
 		}
 	}
-	if !e.oneIn(3) {
+	if e.dared || !e.oneIn(3) {
 		return
 	}
 	for _, path := range slices.Sorted(maps.Keys(e.Values)) {
@@ -142,8 +149,8 @@ func (e *edit) makeMove(from []move, r reach) {
 
 // canRevertTo reports whether nothing irreversible has been requested since c.
 func (e *edit) canRevertTo(c Config) bool {
-	for name, was := range c.Nodes {
-		if n, stays := e.Nodes[name]; !stays || n.Machine != was.Machine {
+	for name, was := range c.AllNodes() {
+		if n, stays := e.AllNodes()[name]; !stays || n.Machine != was.Machine {
 			return false
 		}
 	}
@@ -165,7 +172,7 @@ func (e *edit) set(path string, value any) {
 	e.describe("%s = %v", path, value)
 }
 
-func (e *edit) trigger(path string) { e.set(path, "v"+strconv.Itoa(e.next())) }
+func (e *edit) trigger(path string) { e.set(path, e.secret()) }
 
 func (e *edit) toggle(path string, first, second any) {
 	if e.Values[path] == first {
@@ -198,8 +205,12 @@ func (e *edit) pin() {
 }
 
 func (e *edit) provision(commands ...any) {
-	commands = append(commands, ": "+strconv.Itoa(e.next()))
-	e.set("provision", []any{nest(map[string]any{"name": "tune", "shell.inline": commands})})
+	commands = append(commands, ": "+e.secret())
+	steps := []any{nest(map[string]any{"name": "tune", "shell.inline": commands})}
+	if e.scope == Everything {
+		steps = append(steps, e.secretSteps()...)
+	}
+	e.set("provision", steps)
 }
 
 // maxNodes keeps a sequence cheap.

@@ -21,22 +21,38 @@ type sequence struct {
 	dead       string // the node whose machine was killed
 	faultyStep bool   // a provisioning step may have disconnected servers
 	backlog    backlog
+	everPooled map[string]bool // by node
 }
 
 // Run creates a cluster in w and edits it. It returns the history, and the first violation of a rule.
-func Run(w World, shape Shape, seed uint64, edits int) (history string, err error) {
-	random := rand.New(rand.NewPCG(seed, uint64(slices.Index(Shapes, shape)))) // it must be reproducible
-	s := &sequence{source: &source{Rand: random, serial: 3}, world: w, config: Initial(shape)}
+func Run(w World, shape Shape, scope Scope, seed uint64, edits int) (history string, err error) {
+	s := newSequence(w, shape, scope, seed)
 	err = s.run(edits)
 	return strings.Join(s.history, "\n"), err
+}
+
+func newSequence(w World, shape Shape, scope Scope, seed uint64) *sequence {
+	random := rand.New(rand.NewPCG(seed, uint64(slices.Index(Shapes, shape)))) // it must be reproducible
+	return &sequence{source: &source{Rand: random, serial: 3, scope: scope, publicKey: w.PublicKey()}, world: w, config: Initial(shape),
+		everPooled: map[string]bool{}}
+}
+
+func (s *sequence) create() error {
+	if s.scope == Everything {
+		e := &edit{Config: s.config, source: s.source}
+		e.furnish()
+		s.config = e.Config
+	}
+	s.note("create voters %v", s.config.Names())
+	s.backlog.exists = true
+	return s.converge(demands{acceptance: true, success: true})
 }
 
 func (s *sequence) run(edits int) error {
 	if s.oneIn(8) {
 		s.config.Nodes = map[string]Node{"a": s.config.Nodes["a"]}
 	}
-	s.note("create voters %v", s.config.Names())
-	if err := s.converge(demands{acceptance: true, success: true}); err != nil {
+	if err := s.create(); err != nil {
 		return err
 	}
 	for i := range edits {
@@ -48,8 +64,24 @@ func (s *sequence) run(edits int) error {
 				return err
 			}
 		}
+		if err := s.interlude(); err != nil {
+			return err
+		}
 	}
 	return nil
+}
+
+// interlude sometimes does what needs a healthy cluster and an apply of its own.
+func (s *sequence) interlude() error {
+	switch {
+	case s.scope != Everything, s.troubled(), !s.oneIn(3):
+		return nil
+	case s.oneIn(3):
+		return s.moveToPool()
+	case s.oneIn(2):
+		return s.adopt()
+	}
+	return s.reimport()
 }
 
 func (s *sequence) troubled() bool { return s.dead != "" || s.faultyStep || s.backlog.exists }
@@ -87,19 +119,27 @@ func (s *sequence) draw() *edit {
 	return e
 }
 
-// edit plans and applies one edit. A refused edit is discarded.
+// edit draws an edit and its interruption, and attempts it.
 func (s *sequence) edit() error {
 	e := s.draw()
 	var stop Interruption
 	if s.oneIn(3) {
 		stop = Interruption{After: 1 + s.IntN(1<<(1+s.IntN(5))), Kill: s.oneIn(2)}
 	}
+	return s.attempt(e, stop)
+}
+
+// attempt plans and applies one edit. In the scope Rollouts, a refused one is discarded.
+func (s *sequence) attempt(e *edit, stop Interruption) error {
 	s.note("edit: %s", strings.Join(e.text, "; "))
 	next := s.backlog.with(s.config, e)
 	d := demands{quorum: !next.asksForOutage(), success: !s.faultyStep && (s.dead == "" || next.reach == needsQuorum)}
 	d.acceptance = d.success && !next.small && !e.risky && !s.backlog.exists
 	p, err := s.plan(e.Config, d)
-	if p.Refusal != "" {
+	if err == nil && p.Refusal != "" && s.scope == Everything {
+		return s.followAdvice(e)
+	}
+	if err != nil || p.Refusal != "" {
 		return err
 	}
 	s.config = e.clone()
@@ -120,13 +160,24 @@ func (s *sequence) plan(c Config, d demands) (Plan, error) {
 	if (d.acceptance && p.Refusal != "") || strings.Contains(p.Refusal, ProviderBug) {
 		return p, fmt.Errorf("rule 4: the plan refused a safe change: %s", p.Refusal)
 	}
-	return p, nil
+	if err := checkSecrets(p.Texts); err != nil || s.troubled() {
+		return p, err
+	}
+	return p, checkConcerned(s.config, c, p)
 }
 
 func (s *sequence) apply(p Plan, stop Interruption, d demands) error {
+	before := s.world.Keys()
 	o := s.world.Apply(stop)
 	s.detail("apply", o.Log...)
 	s.detail("failed", o.Error)
+	if err := checkSecrets(slices.Concat(o.Texts, o.Log)); err != nil {
+		return err
+	}
+	for name := range s.config.PoolNodes {
+		s.everPooled[name] = true
+	}
+	o.Disruptions = slices.DeleteFunc(o.Disruptions, func(did Disruption) bool { return s.announcedForPool(p, did) })
 	if err := judge(d, p, o); err != nil || o.Error != "" || o.Interrupted {
 		return err
 	}
@@ -135,7 +186,7 @@ func (s *sequence) apply(p Plan, stop Interruption, d demands) error {
 	if difference := s.world.Differs(s.config); difference != "" {
 		return fmt.Errorf("rule 5: the apply succeeded, but %s", difference)
 	}
-	return nil
+	return checkKeys(s.config, before, s.world.Keys())
 }
 
 func (s *sequence) endFaults() error {
@@ -153,6 +204,7 @@ func (s *sequence) endFaults() error {
 	}
 	s.dead = ""
 	s.faultyStep = false
+	s.backlog.exists = true
 	return s.converge(demands{acceptance: true, success: true, quorum: !s.backlog.asksForOutage()})
 }
 
@@ -179,5 +231,5 @@ func (s *sequence) checkConverged() error {
 	if drift := s.world.Drift(); drift != "" {
 		return fmt.Errorf("rule 3: a refresh shows drift: %s", drift)
 	}
-	return nil
+	return checkSecrets(p.Texts)
 }

@@ -10,10 +10,16 @@
 //  4. An accepted edit succeeds unless a fault is in its way, and a dead machine is not in the way of an edit that does not
 //     need it.
 //  5. An apply that succeeds has made the change.
+//  6. No text of the provider has the [Marker], which is in every value that could be a secret.
+//  7. Following a refusal's advice succeeds.
+//  8. An edit changes no resource and no key that it does not concern.
+//  9. A lost state comes back without a disruption, and the configuration that an import generates has an empty plan.
 //
 // The generator and the judge know only a [World]. Package model simulates one, and test/gce has one with Terraform and
 // containers.
 package edits
+
+import "github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 
 // A World is a Terraform working directory and the machines of its cluster. A method fails the test if the world itself
 // is broken.
@@ -33,6 +39,15 @@ type World interface {
 	Differs(Config) string
 	// LostKeys describes the acknowledged writes that the cluster does not return, or returns the empty string.
 	LostKeys() string
+	// Keys returns the keys below Managed, without asking the provider.
+	Keys() []api.KVPair
+	// LoseState deletes the state.
+	LoseState()
+	// Import replaces the state by importing every resource of a configuration. It returns the plan for the generated
+	// configuration, to which it adds the WriteOnly values.
+	Import(Config) Plan
+	// PublicKey returns the provider's SSH key, as a line of authorized_keys.
+	PublicKey() string
 }
 
 // ProviderBug starts the errors with which Terraform rejects an inconsistent response. No fault excuses them.
@@ -46,6 +61,10 @@ type Plan struct {
 	Changes string
 	// Lines are the elements of planned_operations or, if that is unknown, the lines of the warnings.
 	Lines []string
+	// Changed has the addresses of the resources that it creates, updates or deletes.
+	Changed []string
+	// Texts are the diagnostics, and the attributes that only the provider sets.
+	Texts []string
 }
 
 // Interruption ends an apply early. The zero value lets it finish.
@@ -65,6 +84,8 @@ type Outcome struct {
 	Disruptions []Disruption
 	// Log is shown if a rule is violated.
 	Log []string
+	// Texts are like those of a Plan.
+	Texts []string
 }
 
 // Disruption is something that Holdfast did to a node that was running.

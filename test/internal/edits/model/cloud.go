@@ -53,6 +53,7 @@ func (is instances) Start(_ context.Context, i emulator.Machine) error {
 		if m == nil {
 			m = is.w.newMachine(node, i.Interfaces[0].Address)
 		}
+		m.sshKeys = i.Metadata["ssh-keys"]
 		m.powerOn()
 	})
 	key := m.hostKey.PublicKey()
@@ -80,6 +81,28 @@ func (is instances) disrupt(i emulator.Machine, kind edits.Kind, do func(*machin
 		}
 		do(m)
 	})
+	return nil
+}
+
+func (is instances) SetMetadata(_ context.Context, i emulator.Machine) error {
+	is.w.change(func() { is.w.machines[strings.TrimPrefix(i.Name, prefix)].sshKeys = i.Metadata["ssh-keys"] })
+	return nil
+}
+
+// CreateDisk also checks that a new data disk has the configured type.
+func (is instances) CreateDisk(ctx context.Context, d emulator.Disk) error {
+	unwanted := "pd-ssd"
+	if is.w.terraform.config.Store()["disk.type"] == "ssd" {
+		unwanted = "pd-balanced"
+	}
+	if strings.HasSuffix(d.Name, "-data-1") && d.Type == unwanted {
+		is.w.t.Errorf("rule 5: the new disk %s is a %s", d.Name, d.Type)
+	}
+	return is.ResizeDisk(ctx, d, nil)
+}
+
+func (is instances) ResizeDisk(_ context.Context, d emulator.Disk, _ *emulator.Machine) error {
+	is.w.change(func() { is.w.volumes[d.Name] = d })
 	return nil
 }
 

@@ -32,10 +32,20 @@ func (w *World) Differs(c edits.Config) string {
 		all = append(all, fmt.Sprint("the settings are ", w.raft.settings))
 	}
 	next := completion{values: maps.Clone(c.Values), boots: map[string]string{}, instances: map[string]string{}}
-	for _, node := range c.Names() {
+	for node := range w.completed.boots {
+		if m := w.machines[node]; c.AllNodes()[node].Role == "" && m != nil && m.serves() && m.disk() == nil {
+			all = append(all, node+" still runs")
+		}
+	}
+	for node, n := range c.AllNodes() {
 		m := w.machines[node]
 		if m == nil || m.spec == nil || (!m.killed && !m.serves()) {
 			return node + " does not run"
+		}
+		const header = "X-Pool"
+		want, _ := c.PoolValues["http_config.response_headers."+header].(string)
+		if n.Role == edits.Pooled && (!m.hasLeader() || m.spec.HTTPConfig.ResponseHeaders[header] != want) {
+			all = append(all, node+" lacks a leader, or the option of its pool")
 		}
 		for _, path := range append(m.unapplied(c), m.unserved(c)...) {
 			all = append(all, node+" lacks the change of "+path)
@@ -52,11 +62,12 @@ func (m *machine) unapplied(c edits.Config) (paths []string) {
 	want := maps.Clone(c.Values)
 	want["binary_version"] = cmp.Or(want["binary_version"], any(edits.Version(c.Build)))
 	want["voter"] = c.Nodes[m.node].Role == edits.Voter
-	var steps []any
-	for name, record := range m.steps {
-		steps = append(steps, map[string]any{"name": name, "shell": map[string]any{"inline": strings.Split(record.commands, "\n")}})
+	if steps, ok := want["provision"].([]any); ok {
+		want["provision"] = []any{len(steps), steps[0]}
 	}
+	steps := []any{len(m.steps), map[string]any{"name": "tune", "shell": map[string]any{"inline": strings.Split(m.steps["tune"].commands, "\n")}}}
 	have := map[string]any{
+		"node_meta.token":                   m.spec.Options.NodeMeta["token"],
 		"log.level":                         m.spec.Log.Level,
 		"raft_logstore.wal.segment_size_mb": m.spec.RaftLogStore.WAL.SegmentSizeMB,
 		"provision":                         steps,
@@ -76,6 +87,8 @@ func (m *machine) unapplied(c edits.Config) (paths []string) {
 	}
 	if m.w.firewall != nil {
 		have["gce.service_account"] = m.w.firewall.Instances[prefix+m.node].Account
+		have["gce.public_key"] = strings.Join(m.keysOf(fmt.Sprint(want["gce.user"])), "\n")
+		paths = m.unfitDisks(c)
 	}
 	for path, value := range have {
 		if want[path] != nil && fmt.Sprint(want[path]) != fmt.Sprint(value) {
@@ -93,12 +106,25 @@ func (m *machine) unserved(c edits.Config) (paths []string) {
 	for path, done := range map[string]bool{
 		"reboot_trigger":                        rebooted,
 		"nodes." + m.node + ".reboot_trigger":   rebooted,
-		"gce.machine_type":                      rebooted,
+		"gce.machine_type":                      rebooted || c.Values["nodes."+m.node+".machine_type"] != nil,
 		"nodes." + m.node + ".recreate_trigger": replaced,
 		"gce.image":                             replaced,
 	} {
-		if c.Values[path] != last.values[path] && !done {
+		if c.Values[path] != last.values[path] && !done && (c.Values[path] != nil || c.PoolNodes[m.node].Role == "") { // a node moves without its triggers
 			paths = append(paths, path)
+		}
+	}
+	return paths
+}
+
+// unfitDisks returns the attributes of a server's disks on Compute Engine that are not in effect.
+func (m *machine) unfitDisks(c edits.Config) (paths []string) {
+	if m.disk() == nil {
+		return nil
+	}
+	for role, size := range map[string]any{"data-1": c.Store()["disk.size_gb"], "side": c.Values["side_disk.size_gb"]} {
+		if least, _ := size.(int); m.w.volumes[prefix+m.node+"-"+role].SizeGB < int64(least) {
+			paths = append(paths, "the size of disk "+role)
 		}
 	}
 	return paths

@@ -26,22 +26,45 @@ func TestEdits(t *testing.T) {
 	const short, long = 2, 6                          // edits
 	if *seeds == 0 {
 		// Each of these seeds fails without the named function. Choose them again after a change to the generator.
-		run(t, edits.Foreign, 2, short) // plan's checkDeletedFirst
-		run(t, edits.SSH, 7, short)     // run's newRollout
-		run(t, edits.GCE, 5, short)     // run's maySkip; the widening in planRules of gce/model
+		run(t, edits.Foreign, edits.Rollouts, 2, short) // plan's checkDeletedFirst
+		run(t, edits.SSH, edits.Rollouts, 7, short)     // run's newRollout
+		run(t, edits.GCE, edits.Rollouts, 5, short)     // run's maySkip; the widening in planRules of gce/model
 	}
 	for i := range *seeds {
 		for _, shape := range edits.Shapes {
-			run(t, shape, *first+i, long)
+			run(t, shape, edits.Everything, *first+i, long)
 		}
 	}
 }
 
-func run(t *testing.T, shape edits.Shape, seed uint64, length int) {
+// TestTour makes the moves that a few seeds would miss.
+//
+//holdfast:suite testedits
+func TestTour(t *testing.T) {
+	if *seeds == 0 {
+		t.Skip("make testedits runs this")
+	}
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	for _, shape := range edits.Shapes {
+		t.Run(string(shape), func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				story, err := edits.Tour(model.New(t, shape), shape)
+				if err != nil {
+					t.Error(err)
+				}
+				if t.Failed() || *history {
+					t.Log(story)
+				}
+			})
+		})
+	}
+}
+
+func run(t *testing.T, shape edits.Shape, scope edits.Scope, seed uint64, length int) {
 	t.Helper()
 	t.Run(fmt.Sprintf("%s/%d", shape, seed), func(t *testing.T) {
 		virtual.Test(t, func(t *testing.T) {
-			story, err := edits.Run(model.New(t, shape), shape, seed, length)
+			story, err := edits.Run(model.New(t, shape), shape, scope, seed, length)
 			if err != nil {
 				t.Error(err)
 			}

@@ -67,7 +67,7 @@ func (m *machine) reportEngine(e *agentapi.Engine) {
 	if m.engine.binary != m.agent {
 		e.RestartRequired = append(e.RestartRequired, agentapi.Change{Attribute: "binary", From: e.Version, To: m.w.version(m.agent), Restart: true})
 	}
-	e.Stores = &api.NodeStores{Node: m.node, Version: e.Version}
+	e.Stores = &api.NodeStores{Node: m.node, ClusterID: m.spec.Cluster.ID, Version: e.Version}
 	if d := m.disk(); d != nil {
 		e.Stores.Stores = []api.Store{{ID: d.id, Path: m.spec.Stores[0].Path, Partitions: []api.Partition{m.partition()},
 			ConfiguredBackend: m.engine.started.RaftLogStore.Backend, EffectiveBackend: d.backend,
@@ -112,7 +112,7 @@ func (m *machine) serveEngine(w http.ResponseWriter, r *http.Request) {
 		if response != nil {
 			_ = json.NewEncoder(w).Encode(response) // into a buffer
 		}
-		if r.Method != http.MethodGet && status == http.StatusOK {
+		if r.Method != http.MethodGet && status == http.StatusOK && !isAboutKeys(r) { // a key whose creation is killed needs an import
 			m.w.acted()
 		}
 	})
@@ -125,8 +125,10 @@ func (m *machine) respond(r *http.Request, body []byte) (status int, response an
 		return http.StatusOK, m.engineStatus().Stores
 	case !m.hasLeader():
 		return http.StatusInternalServerError, "No cluster leader"
-	case strings.HasPrefix(route, "GET /v1/kv/"):
-		return http.StatusNotFound, nil
+	case isAboutKeys(r):
+		return m.w.serveKeys(r, body)
+	case route == "GET /v1/operator/setup":
+		return http.StatusOK, api.Setup{}
 	case strings.HasPrefix(route, "PUT /v1/agent/force-leave/"):
 		return http.StatusOK, nil
 	case route == "GET /v1/operator/level":

@@ -29,8 +29,10 @@ type machine struct {
 	w                 *World
 	id, node, address string
 	origin            edits.Machine // unless Holdfast has created it
+	ofPool            bool          // no other provider deletes it
 	hostKey           ssh.Signer
 	api               http.Handler // of its agent
+	sshKeys           string       // the metadata on Compute Engine
 	files
 	memory
 }
@@ -112,7 +114,7 @@ func (m *machine) delete() {
 func (w *World) provide(c edits.Config) {
 	for _, m := range w.sorted() {
 		n, stays := c.Nodes[m.node]
-		if c.Shape != edits.Foreign || (stays && n.Machine == m.origin) {
+		if c.Shape != edits.Foreign || m.ofPool || (stays && n.Machine == m.origin) {
 			continue
 		}
 		w.log("%s: another provider deletes the machine", m.node)
@@ -121,10 +123,16 @@ func (w *World) provide(c edits.Config) {
 			delete(w.disks, m.node)
 		}
 	}
+	w.create(c)
+}
+
+// create creates the missing machines of a cluster or a pool.
+func (w *World) create(c edits.Config) {
 	for _, node := range c.Names() {
 		if w.machines[node] == nil {
 			m := w.newMachine(node, c.Nodes[node].Machine.Address())
 			m.origin = c.Nodes[node].Machine
+			m.ofPool = c.Nodes[node].Role == edits.Pooled
 			m.powerOn()
 		}
 	}

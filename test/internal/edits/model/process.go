@@ -23,8 +23,9 @@ import (
 // A process is a running provider. Terraform starts one for a plan, and another for its apply.
 type process struct {
 	tfprotov6.ProviderServer
-	w  *World
-	mu struct {
+	w     *World
+	texts []string // see edits.Plan
+	mu    struct {
 		sync.Mutex
 		exited      bool
 		connections []net.Conn
@@ -55,7 +56,7 @@ func (w *World) startProvider(build int) *process {
 	})
 	resp, err := p.ConfigureProvider(w.t.Context(), &tfprotov6.ConfigureProviderRequest{Config: w.encode(config)})
 	w.must(err)
-	w.must(errorOf(resp.Diagnostics))
+	w.must(p.errorOf(resp.Diagnostics))
 	return p
 }
 

@@ -26,7 +26,10 @@ type script struct {
 }
 
 func finished(s agentapi.Step) stepRecord {
-	return stepRecord{commands: strings.Join(s.Shell.Inline, "\n")}
+	if s.Shell == nil {
+		return stepRecord{commands: s.File.Content + s.File.Template}
+	}
+	return stepRecord{commands: strings.Join(s.Shell.Inline, "\n") + s.Shell.Script}
 }
 
 func (m *machine) dueSteps(spec *agentapi.Spec) []agentapi.Step {
@@ -59,13 +62,16 @@ func (m *machine) forgetSteps() {
 func (m *machine) provision() {
 	due := m.dueSteps(m.spec)
 	if m.script == nil && len(due) > 0 && !m.steps[due[0].Name].failed {
-		m.script = &script{step: due[0], left: due[0].Shell.Inline, since: time.Now()}
+		m.script = &script{step: due[0], left: strings.Split(finished(due[0]).commands, "\n"), since: time.Now()}
 		if m.serves() {
 			m.w.disrupted(m.node, edits.Provisioned)
 		}
 	}
 	for m.script != nil && !time.Now().Before(m.script.wakeAt) {
 		m.runLine(m.script)
+	}
+	if len(m.dueSteps(m.spec)) < len(due) {
+		m.provision() // the next step follows without a pause
 	}
 }
 

@@ -43,7 +43,7 @@ func TestRevertAfterKill(t *testing.T) {
 }
 
 // The gate times out during an observation, which then reports the next server as down.
-func TestFaultyStepIsAppliedAgain(t *testing.T) { run(t, edits.Foreign, 42, 2) }
+func TestFaultyStepIsAppliedAgain(t *testing.T) { run(t, edits.Foreign, edits.Rollouts, 42, 2) }
 
 func TestLabelOfHungMachine(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
@@ -67,5 +67,41 @@ func TestVoteMovesWithStep(t *testing.T) {
 		c.Values["provision"] = []any{map[string]any{"name": "tune", "shell": map[string]any{"inline": commands}}}
 		c.Values["timeouts.update"] = "5m"
 		apply(t, w, c, edits.Interruption{})
+	})
+}
+
+// A newer provider adopts a pinned cluster. The location of a cluster on Compute Engine is also its import ID.
+func TestLostState(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.GCE)
+		c := edits.Initial(edits.GCE)
+		c.Nodes = map[string]edits.Node{"a": {Role: edits.Voter}, "b": {Role: edits.Client}}
+		c.Values["binary_version"] = edits.Version(0)
+		apply(t, w, c, edits.Interruption{})
+		if p := w.Import(c); p.Refusal != "" || p.Changes != "" {
+			t.Errorf("the generated configuration has a plan: %s%s", p.Refusal, p.Changes)
+		}
+		w.LoseState()
+		c.Build++
+		apply(t, w, c, edits.Interruption{})
+		if difference := w.Differs(c); difference != "" {
+			t.Error(difference)
+		}
+	})
+}
+
+func TestPoolFollowsUnknownCA(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.SSH)
+		c := edits.Initial(edits.SSH)
+		c.Nodes = map[string]edits.Node{"a": {Role: edits.Voter}}
+		c.PoolNodes = map[string]edits.Node{"w": {Role: edits.Pooled, Machine: edits.Machine{Host: 1}}}
+		apply(t, w, c, edits.Interruption{})
+		c.Values["tls.ca_rotation"] = "next"
+		c.Unknown = []string{"tls.ca_rotation"}
+		apply(t, w, c, edits.Interruption{})
+		if difference := w.Differs(c); difference != "" {
+			t.Error(difference)
+		}
 	})
 }

@@ -8,11 +8,13 @@ import (
 	"context"
 	"crypto/ed25519"
 	"crypto/sha256"
+	"errors"
 	"io"
 	"net"
 	"net/http"
 	"net/http/httptest"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -25,6 +27,36 @@ import (
 func keyOf(name string) ed25519.PrivateKey {
 	seed := sha256.Sum256([]byte(name))
 	return ed25519.NewKeyFromSeed(seed[:])
+}
+
+func authorizedLine(key ssh.PublicKey) string {
+	return strings.TrimSpace(string(ssh.MarshalAuthorizedKey(key)))
+}
+
+// PublicKey implements edits.World.
+func (w *World) PublicKey() string {
+	key, err := ssh.NewPublicKey(keyOf(operator).Public())
+	w.must(err)
+	return authorizedLine(key)
+}
+
+// keysOf returns the keys that the metadata has for a user.
+func (m *machine) keysOf(user string) (keys []string) {
+	for line := range strings.SplitSeq(m.sshKeys, "\n") {
+		if key, ok := strings.CutPrefix(line, user+":"); ok {
+			keys = append(keys, key)
+		}
+	}
+	return keys
+}
+
+func (m *machine) authorize(c ssh.ConnMetadata, key ssh.PublicKey) (*ssh.Permissions, error) {
+	m.w.mu.Lock()
+	defer m.w.mu.Unlock()
+	if !slices.Contains(m.keysOf(c.User()), authorizedLine(key)) {
+		return nil, errors.New("the metadata lacks the key")
+	}
+	return &ssh.Permissions{}, nil
 }
 
 // dial connects to the SSH server at an address. As in a cloud, nothing responds in place of a machine that is down.
@@ -60,7 +92,7 @@ func (w *World) connect(host string) net.Conn {
 // serveSSH serves one connection. It ignores I/O errors, which mean that the provider or the machine has gone.
 func (m *machine) serveSSH(l net.Listener) {
 	conn, _ := l.Accept() // it is never closed
-	config := &ssh.ServerConfig{NoClientAuth: true}
+	config := &ssh.ServerConfig{NoClientAuth: m.w.cloud == nil, PublicKeyCallback: m.authorize}
 	config.KeyExchanges = []string{ssh.KeyExchangeCurve25519} // the cheapest
 	config.AddHostKey(m.hostKey)
 	_, channels, requests, err := ssh.NewServerConn(conn, config)

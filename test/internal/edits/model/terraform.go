@@ -7,11 +7,11 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
+	"maps"
 	"os"
+	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
@@ -20,58 +20,41 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits"
 )
 
-const resourceType = "holdfast_cluster"
-
-var clusterType = sync.OnceValue(func() tftypes.Type { return schemas().ResourceSchemas[resourceType].ValueType() })
-
 // terraform is the state, and the last plan.
 type terraform struct {
-	state, refreshed, planned object
-	config                    edits.Config
+	instances map[string]*instance // by address
+	config    edits.Config
 }
 
-// An object is a resource instance. The zero value does not exist.
-type object struct {
-	value    tftypes.Value
-	private  []byte
-	identity *tfprotov6.ResourceIdentityData
+// order returns the addresses in the order of an apply: first those that the configuration no longer has.
+func (tf *terraform) order() []string {
+	configured := tf.config.Addresses()
+	removed := slices.DeleteFunc(slices.Sorted(maps.Keys(tf.instances)), func(address string) bool { return slices.Contains(configured, address) })
+	return append(removed, configured...)
 }
 
-func (w *World) encode(v tftypes.Value) *tfprotov6.DynamicValue {
-	if v.IsNull() {
-		v = tftypes.NewValue(clusterType(), nil)
+func (tf *terraform) instance(address string) *instance {
+	if tf.instances[address] == nil {
+		tf.instances[address] = newInstance(address)
 	}
-	encoded, err := tfprotov6.NewDynamicValue(v.Type(), v)
-	w.must(err)
-	return &encoded
+	return tf.instances[address]
 }
 
-func (w *World) decode(encoded *tfprotov6.DynamicValue) tftypes.Value {
-	v, err := encoded.Unmarshal(clusterType())
-	w.must(err)
-	return v
-}
-
-func errorOf(diagnostics []*tfprotov6.Diagnostic) error {
-	var all []error
-	for _, d := range diagnostics {
-		if d.Severity == tfprotov6.DiagnosticSeverityError {
-			all = append(all, fmt.Errorf("%s: %s", d.Summary, d.Detail))
-		}
+// evaluate returns the configuration of a resource, in which references have the values of cluster.
+func (w *World) evaluate(c edits.Config, address string, cluster object) tftypes.Value {
+	kind := w.terraform.instance(address).kind
+	if address == edits.ClusterAddress {
+		return valueOf(kind, w.clusterArguments(c))
 	}
-	return errors.Join(all...)
-}
-
-// inconsistent returns Terraform's error for differences that the protocol forbids, or nil if there are none.
-func inconsistent(what string, differences []string) error {
-	if len(differences) == 0 {
-		return nil
+	arguments := c.DependentArguments(address, parts(cluster.value)["location"], parts(cluster.value)["id"])
+	if arguments == nil {
+		return tftypes.NewValue(kind, nil)
 	}
-	return fmt.Errorf("%s %s:\n%s", edits.ProviderBug, what, strings.Join(differences, "\n"))
+	return valueOf(kind, arguments)
 }
 
-// evaluate returns the value of a configuration. Machines that another provider has yet to create are unknown.
-func (w *World) evaluate(c edits.Config) tftypes.Value {
+// clusterArguments returns the body of the cluster. Machines that another provider has yet to create are unknown.
+func (w *World) clusterArguments(c edits.Config) map[string]any {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	own := map[string]any{"name": clusterName}
@@ -85,63 +68,15 @@ func (w *World) evaluate(c edits.Config) tftypes.Value {
 			own["nodes."+node+".address"] = tftypes.UnknownValue
 		}
 	}
-	return valueOf(clusterType(), c.Arguments(func(any) any { return tftypes.UnknownValue }, own))
-}
-
-// load reads an object from the state file.
-func (p *process) load(state object) object {
-	if state.value.IsNull() {
-		return state
-	}
-	w := p.w
-	text, err := json.Marshal(plain(state.value))
-	w.must(err)
-	resp, err := p.UpgradeResourceState(w.t.Context(), &tfprotov6.UpgradeResourceStateRequest{TypeName: resourceType,
-		Version: schemas().ResourceSchemas[resourceType].Version, RawState: &tfprotov6.RawState{JSON: text}})
-	w.must(err)
-	w.must(errorOf(resp.Diagnostics))
-	state.value = w.decode(resp.UpgradedState)
-	return state
-}
-
-func (p *process) refresh(state object) (object, error) {
-	w := p.w
-	if state.value.IsNull() {
-		return state, nil
-	}
-	resp, err := p.ReadResource(w.t.Context(), &tfprotov6.ReadResourceRequest{TypeName: resourceType,
-		CurrentState: w.encode(state.value), Private: state.private, CurrentIdentity: state.identity})
-	w.must(err)
-	if err := errorOf(resp.Diagnostics); err != nil {
-		return state, err
-	}
-	return object{w.decode(resp.NewState), resp.Private, resp.NewIdentity}, nil
-}
-
-func (p *process) plan(prior object, config tftypes.Value) (planned object, warnings []*tfprotov6.Diagnostic, err error) {
-	w := p.w
-	encoded := w.encode(config)
-	valid, err := p.ValidateResourceConfig(w.t.Context(), &tfprotov6.ValidateResourceConfigRequest{TypeName: resourceType, Config: encoded})
-	w.must(err)
-	if err := errorOf(valid.Diagnostics); err != nil {
-		return object{}, nil, err
-	}
-	proposed := propose(schemas().ResourceSchemas[resourceType].Block.Attributes, prior.value, config)
-	resp, err := p.PlanResourceChange(w.t.Context(), &tfprotov6.PlanResourceChangeRequest{TypeName: resourceType, Config: encoded,
-		PriorState: w.encode(prior.value), PriorPrivate: prior.private, PriorIdentity: prior.identity, ProposedNewState: w.encode(proposed)})
-	w.must(err)
-	if err := errorOf(resp.Diagnostics); err != nil {
-		return object{}, nil, err
-	}
-	if len(resp.RequiresReplace) > 0 && !prior.value.IsNull() {
-		w.t.Errorf("the plan replaces the cluster, because of %v", resp.RequiresReplace)
-	}
-	planned = object{w.decode(resp.PlannedState), resp.PlannedPrivate, resp.PlannedIdentity}
-	return planned, resp.Diagnostics, inconsistent("invalid plan", differences("", config, planned.value, tftypes.Value.IsNull))
+	return c.Arguments(func(any) any { return tftypes.UnknownValue }, own)
 }
 
 // Plan implements edits.World.
 func (w *World) Plan(c edits.Config) edits.Plan {
+	if c.Shape != edits.GCE && len(c.PoolNodes) > 0 {
+		w.change(func() { w.create(c.Pool()) })
+		time.Sleep(bootTime)
+	}
 	if c.Shape == edits.SSH {
 		w.change(func() { w.provide(c) })
 		time.Sleep(bootTime)
@@ -150,29 +85,57 @@ func (w *World) Plan(c edits.Config) edits.Plan {
 	defer p.exit()
 	tf := &w.terraform
 	tf.config = c
-	var warnings []*tfprotov6.Diagnostic
-	var err error
-	tf.state = p.load(tf.state)
-	tf.refreshed, err = p.refresh(tf.state)
-	if err == nil {
-		tf.planned, warnings, err = p.plan(tf.refreshed, w.evaluate(c))
-	}
-	if err != nil {
-		return edits.Plan{Refusal: err.Error()}
-	}
-	changes := tf.changes(tf.planned)
-	if changes == "" {
-		return edits.Plan{}
-	}
-	return edits.Plan{Changes: changes, Lines: linesOf(tf.planned, warnings)}
+	return p.planAll(func(address string) (tftypes.Value, error) {
+		return w.evaluate(c, address, tf.instance(edits.ClusterAddress).planned), p.refresh(tf.instance(address))
+	})
 }
 
-// changes describes how a planned object differs from the refreshed one.
-func (tf *terraform) changes(planned object) string {
-	if tf.refreshed.value.IsNull() {
-		return "create"
+// planAll plans every resource. prepare refreshes one, and returns its configuration.
+func (p *process) planAll(prepare func(address string) (tftypes.Value, error)) (all edits.Plan) {
+	tf := &p.w.terraform
+	for _, address := range tf.order() {
+		i := tf.instance(address)
+		var warnings []*tfprotov6.Diagnostic
+		config, err := prepare(address)
+		if err == nil {
+			i.planned, warnings, err = p.plan(i, config)
+		}
+		if err != nil {
+			return edits.Plan{Refusal: err.Error(), Texts: p.texts}
+		}
+		if changes := i.changes(i.planned); changes != "" {
+			all.Changes += changes + "\n"
+			all.Changed = append(all.Changed, address)
+			all.Lines = append(all.Lines, linesOf(i.planned, warnings)...)
+		}
 	}
-	return strings.Join(differences("", tf.refreshed.value, planned.value, nothing), "\n")
+	all.Texts = p.texts
+	return all
+}
+
+// LoseState implements edits.World.
+func (w *World) LoseState() { clear(w.terraform.instances) }
+
+// Import implements edits.World.
+func (w *World) Import(c edits.Config) edits.Plan {
+	tf := &w.terraform
+	location := *as[string](parts(tf.instance(edits.ClusterAddress).state.value)["location"])
+	w.LoseState()
+	p := w.startProvider(c.Build)
+	defer p.exit()
+	return p.planAll(func(address string) (tftypes.Value, error) {
+		i := tf.instance(address)
+		if err := p.importState(i, c.ImportID(address, location)); err != nil {
+			return tftypes.Value{}, err
+		}
+		generated := parts(i.without(i.state.value, func(a *tfprotov6.SchemaAttribute) bool { return !a.Optional && !a.Required }))
+		for _, name := range edits.WriteOnly {
+			if !generated[name+"_version"].IsNull() {
+				generated[name] = valueOf(generated[name].Type(), c.Values[name])
+			}
+		}
+		return tftypes.NewValue(i.kind, generated), nil
+	})
 }
 
 func linesOf(planned object, warnings []*tfprotov6.Diagnostic) (lines []string) {
@@ -192,10 +155,12 @@ func linesOf(planned object, warnings []*tfprotov6.Diagnostic) (lines []string) 
 
 // Drift implements edits.World.
 func (w *World) Drift() string {
-	tf := &w.terraform
-	all := differences("", tf.state.value, tf.refreshed.value, nothing)
-	if !bytes.Equal(tf.state.private, tf.refreshed.private) {
-		all = append(all, fmt.Sprintf("private state:\n%s\n%s", readable(tf.state.private), readable(tf.refreshed.private)))
+	var all []string
+	for address, i := range w.terraform.instances {
+		all = append(all, differences(address, i.state.value, i.refreshed.value, nothing)...)
+		if !bytes.Equal(i.state.private, i.refreshed.private) {
+			all = append(all, fmt.Sprintf("private state of %s:\n%s\n%s", address, readable(i.state.private), readable(i.refreshed.private)))
+		}
 	}
 	return strings.Join(all, "\n")
 }
@@ -228,7 +193,7 @@ func (w *World) Apply(stop edits.Interruption) (o edits.Outcome) {
 			w.provide(c)
 		}
 	})
-	failure := p.apply(ctx, w.evaluate(c))
+	failure := p.applyAll(ctx, c)
 	p.exit()
 	w.change(func() { w.countdown = 0 })
 	time.Sleep(restTime)
@@ -238,37 +203,20 @@ func (w *World) Apply(stop edits.Interruption) (o edits.Outcome) {
 	}
 	log, err := os.ReadFile(w.logFile())
 	w.must(err)
+	o.Texts = p.texts
 	o.Log = []string{string(log)}
 	return o
 }
 
-// apply plans again with all values known, applies that plan, and stores the result.
-func (p *process) apply(ctx context.Context, config tftypes.Value) error {
-	w := p.w
-	tf := &w.terraform
-	tf.state = tf.refreshed
-	if tf.changes(tf.planned) == "" {
-		return nil
+// applyAll applies the last plan, until a resource fails or the apply is interrupted.
+func (p *process) applyAll(ctx context.Context, c edits.Config) (err error) {
+	tf := &p.w.terraform
+	for _, address := range tf.order() {
+		i := tf.instance(address)
+		i.state = i.refreshed
+		if err == nil && ctx.Err() == nil {
+			err = p.apply(ctx, i, p.w.evaluate(c, address, tf.instance(edits.ClusterAddress).state))
+		}
 	}
-	final, _, err := p.plan(tf.state, config)
-	if err == nil {
-		err = inconsistent("inconsistent final plan", differences("", tf.planned.value, final.value, isUnknown))
-	}
-	if err != nil || tf.changes(final) == "" {
-		return err
-	}
-	resp, err := p.ApplyResourceChange(ctx, &tfprotov6.ApplyResourceChangeRequest{TypeName: resourceType, Config: w.encode(config),
-		PriorState: w.encode(tf.state.value), PlannedState: w.encode(final.value), PlannedPrivate: final.private, PlannedIdentity: final.identity})
-	w.must(err)
-	if p.exited() {
-		return nil
-	}
-	tf.state = object{w.decode(resp.NewState), resp.Private, resp.NewIdentity}
-	if !tf.state.value.IsFullyKnown() {
-		return errors.Join(inconsistent("invalid result", []string{"a value is unknown"}), errorOf(resp.Diagnostics))
-	}
-	if err := errorOf(resp.Diagnostics); err != nil {
-		return err
-	}
-	return inconsistent("inconsistent result after apply", differences("", final.value, tf.state.value, isUnknown))
+	return err
 }

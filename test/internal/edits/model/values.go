@@ -18,6 +18,8 @@ import (
 // valueOf converts maps, slices and primitives to a value of the given type. Omitted attributes are null.
 func valueOf(kind tftypes.Type, v any) tftypes.Value {
 	switch v := v.(type) {
+	case tftypes.Value:
+		return v
 	case []any:
 		step, _ := kind.(tftypes.List)
 		all := []tftypes.Value{}

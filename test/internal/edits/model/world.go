@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits"
 )
@@ -43,11 +44,13 @@ type World struct {
 	// mu guards the remaining fields, and everything that they point to. Its holder never waits for time to pass.
 	mu         sync.Mutex
 	serial     int
-	machines   map[string]*machine // by node
-	disks      map[string]*disk    // the data disks, by node
-	builds     map[string][]byte   // the contents of binaries, by checksum
-	firewall   *emulator.Network   // nil admits everything
+	machines   map[string]*machine      // by node
+	disks      map[string]*disk         // the data disks, by node
+	builds     map[string][]byte        // the contents of binaries, by checksum
+	firewall   *emulator.Network        // nil admits everything
+	volumes    map[string]emulator.Disk // the disks of Compute Engine, by name
 	raft       raft
+	keys       map[string]api.KVPair
 	outcome    edits.Outcome
 	completed  completion
 	lastAction time.Time
@@ -60,6 +63,9 @@ type World struct {
 func New(t *testing.T, shape edits.Shape) *World {
 	t.Helper()
 	w := &World{t: t, dir: t.TempDir(), machines: map[string]*machine{}, disks: map[string]*disk{}, builds: map[string][]byte{}}
+	w.terraform.instances = map[string]*instance{}
+	w.keys = map[string]api.KVPair{}
+	w.volumes = map[string]emulator.Disk{}
 	w.raft.settings = map[string]string{}
 	t.Setenv("HOLDFAST_PROGRESS", w.logFile())
 	if shape == edits.GCE {

@@ -1,0 +1,43 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package edits
+
+import "fmt"
+
+// adopt is rule 9 for an apply without a state.
+func (s *sequence) adopt() error {
+	s.note("lose the state, and apply")
+	s.world.LoseState()
+	return s.recoverState()
+}
+
+// reimport is rule 9 for an import.
+func (s *sequence) reimport() error {
+	s.note("lose the state, import, and apply")
+	c := s.config.clone()
+	for c.Values["binary_version"] != nil && c.Values["binary_version"] != Version(c.Build) {
+		c.Build-- // only the state records a pin, so a newer provider would plan an upgrade
+	}
+	p := s.world.Import(c)
+	if p.Refusal != "" || p.Changes != "" {
+		return fmt.Errorf("rule 9: the plan of the generated configuration is not empty: %s%s", p.Refusal, p.Changes)
+	}
+	if err := checkSecrets(p.Texts); err != nil {
+		return err
+	}
+	return s.recoverState()
+}
+
+// recoverState applies the configuration that the cluster already has.
+func (s *sequence) recoverState() error {
+	s.backlog.exists = true
+	_, err := s.plan(s.config, demands{acceptance: true})
+	if err == nil {
+		err = s.complete(s.config, needsAll, Plan{}) // no step excuses a disruption
+	}
+	if err != nil {
+		return fmt.Errorf("rule 9: %w", err)
+	}
+	return nil
+}
