@@ -49,7 +49,7 @@ func For(id string, old, want spec.Cluster, b Baseline) Operations {
 	for _, name := range leaving {
 		ops = append(ops, removes(old, want, name))
 	}
-	if !want.KeepLevel && (!b.LevelRaised || len(ops.Of(KindUpgrade)) > 0) {
+	if !want.KeepLevel && (!b.LevelRaised || slices.ContainsFunc(ops, b.changesBinary)) {
 		ops = append(ops, RaisesLevel(observe.DefaultPartition))
 	}
 	return ops.withDrains(old, want).With(settings(old.Settings, want.Settings)...)

@@ -74,6 +74,17 @@ func TestFor(t *testing.T) {
 			want: []string{"node d: create, with the log in wal", "node d: join the cluster, copy its data, and vote",
 				"node c: leave the cluster, and delete the disks, once the new servers have joined (cannot be undone)"},
 		},
+		"an upgrade resumes with a restart": {
+			seen: func(o Observation) {
+				o.change("c", func(st *agentapi.Status) {
+					st.Engine.RestartRequired = []agentapi.Change{{Attribute: "binary", From: "0.9.0", To: "1.0.0", Restart: true}}
+				})
+			},
+			want: []string{"node c: restart engine (binary: 0.9.0 → 1.0.0)", raise}},
+		"an upgrade resumes with a node that is down": {
+			seen:     func(o Observation) { o.silence("c") },
+			baseline: func(b *Baseline) { b.Applied.Sum = "older" },
+			want:     []string{"node c: " + reconnect, raise}},
 		"a client joins": {change: withClient, want: []string{"node d: create, as a client", "node d: join the cluster as a client"}},
 		"a client restarts last": {
 			both:   func(d *spec.Cluster) { onlyA(d); d.Nodes["0"] = spec.Node{Client: true} },
@@ -141,7 +152,7 @@ func TestFor(t *testing.T) {
 					st.Engine.RestartRequired = []agentapi.Change{{Attribute: reasonBinary, From: "0.3.0", To: "1.0.0", Restart: true}}
 				})
 			},
-			want: []string{"node a: spec: " + rate, "node a: restart engine (binary: 0.3.0 → 1.0.0)"},
+			want: []string{"node a: spec: " + rate, "node a: restart engine (binary: 0.3.0 → 1.0.0)", raise},
 		},
 		"a rate and a binary that may be older": {
 			both:     onlyA,

@@ -35,6 +35,16 @@ func Upgrade(st agentapi.Status, sum, version string) string {
 // IsUpgrade reports whether Upgrade produced the line.
 func IsUpgrade(line string) bool { return strings.HasPrefix(line, upgradePrefix) }
 
+// changesBinary reports whether an engine may run another binary after the operation. After an interrupted upgrade, the
+// agents may already have it, and an engine that is down does not report that it was outdated.
+func (b Baseline) changesBinary(o Operation) bool {
+	if o.Kind == KindUpgrade || slices.Contains(o.Reasons, reasonBinary) {
+		return true
+	}
+	interrupted := b.Applied.Sum != "" && b.Binary != "" && b.Applied.Sum != b.Binary
+	return interrupted && (o.Kind == KindStartAgent || o.Kind == KindStartEngine)
+}
+
 // Causes of the errors of CheckBinary and CheckConfiguration.
 var (
 	ErrBinaryTooOld = errors.New("the binary is too old for the cluster")
