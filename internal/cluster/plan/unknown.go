@@ -161,7 +161,7 @@ func (u Update) worstCase(path string) string {
 		return "may change its vote"
 	case is("nodes.*.instance_id", "nodes.*.address"):
 		return "may set the node up on a new machine, or restart its engine"
-	case is("settings", "timeouts", "deletion_protection"), annotates(path), neverRestarts(path):
+	case restartsNothing(path):
 		return "restarts nothing"
 	case is("reboot_trigger", "nodes.*.reboot_trigger"):
 		return "may reboot " + whose + " machine"
@@ -203,10 +203,35 @@ var inputsOf = map[Kind][]string{
 	KindRestore:      {"restore_from", "restore_keep_acls"},
 }
 
-// MayChangeDisks reports whether the disks of the operation's node may have other sizes or device names afterwards.
-func (o Operation) MayChangeDisks() bool {
-	if o.Kind == KindSpec {
-		return spec.Unknown(o.inputs()).Any("stores.*.disk", "side_disk.disk")
+// MayChange returns the values of its node's disks that may be different after the operation.
+func (o Operation) MayChange() platform.DiskValues {
+	if o.Kind == KindPlatform || o.Kind == KindStartAgent || o.Kind == KindReplaceStore || o.Effect == EffectStop {
+		return platform.AllDiskValues &^ o.Keeps
 	}
-	return o.Kind == KindPlatform || o.Kind == KindStartAgent || o.Kind == KindReplaceStore || o.Effect == EffectStop
+	changes := spec.Unknown(o.inputs()).Any
+	switch {
+	case o.Kind != KindSpec:
+	case changes("stores.*.disk.min_size_bytes"):
+		return platform.StoreSizes
+	case changes("side_disk.disk.min_size_bytes"):
+		return platform.SideSize
+	case changes("stores.*.disk", "side_disk.disk"):
+		return platform.AllDiskValues
+	}
+	return 0
+}
+
+// UnknownMayDisrupt reports whether the unknown values can add a step that stops, restarts or upgrades a node. Any change
+// may add one for a node whose state is uncertain.
+func (u Update) UnknownMayDisrupt() bool {
+	names := u.Want.Names()
+	if u.Recorded == nil || u.Recorded.Binary == "" || len(u.Recorded.Settled(names)) < len(names) {
+		return true
+	}
+	return slices.ContainsFunc(u.Unknown, func(path string) bool { return !restartsNothing(path) })
+}
+
+// restartsNothing reports whether every value of an attribute is applied while the nodes keep running.
+func restartsNothing(path string) bool {
+	return spec.Unknown{path}.Any("settings", "timeouts", "deletion_protection") || annotates(path) || neverRestarts(path)
 }

@@ -296,7 +296,22 @@ type Step struct {
 	Conditional bool `json:"conditional,omitempty"`
 	// Irreversible is set if no later apply can undo the step.
 	Irreversible bool `json:"irreversible,omitempty"`
+	// Keeps has the values that the step cannot change.
+	Keeps DiskValues `json:"keeps,omitempty"`
 }
+
+// DiskValues is a set of the values that an agent reports about its node's disks.
+type DiskValues uint8
+
+// The elements of DiskValues. Their numbers are stored in Terraform's private state.
+const (
+	DeviceNames DiskValues = 1 << iota
+	StoreSizes
+	SideSize
+
+	DiskSizes     = StoreSizes | SideSize
+	AllDiskValues = DeviceNames | DiskSizes
+)
 
 // Impact is what a step means for the node's machine. It is empty if the machine keeps running.
 type Impact string

@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
@@ -55,7 +56,7 @@ func TestHideUncertain(t *testing.T) {
 			old := configured(t, config)
 			want, unknown := model.Assume(t.Context(), planOf(t, config, tc.unknown), tfsdk.State(planOf(t, config, nil)), old, &ds)
 			ds.Append(planComputed(t.Context(), &m, &was, want, nodes, nil, nil)...)
-			hideUncertain(t.Context(), &m, &was, unknown, &ds)
+			hideUncertain(t.Context(), &m, &was, plan.Update{Unknown: unknown}, &ds)
 			if ds.HasError() {
 				t.Fatal(ds)
 			}

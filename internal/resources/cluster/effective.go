@@ -106,11 +106,6 @@ func (s effectiveStore) directory() platform.Directory {
 	return platform.Directory{Path: s.Path, Device: s.Device.ValueString()}
 }
 
-// withUnknownDisk returns s with an unknown device and size.
-func (s effectiveStore) withUnknownDisk() effectiveStore {
-	return effectiveStore{Path: s.Path, Device: types.StringUnknown(), SizeBytes: types.Int64Unknown()}
-}
-
 // observed converts an agent's status to an effectiveNode. want is the spec that the configuration implies, or nil if
 // that is unknown. An unreachable node keeps its values from last, and a node that does not report its pending
 // operations keeps the previous ones.
@@ -223,7 +218,7 @@ func planned(d spec.Cluster, name string, now effectiveNode, want *agentapi.Spec
 	if slices.ContainsFunc(now.Pending, func(line string) bool {
 		return strings.HasPrefix(line, agentapi.PartDisks+":") || strings.HasPrefix(line, plan.LocalPrefix)
 	}) {
-		p = p.withUnknownDisks()
+		p = p.withUnknown(platform.AllDiskValues)
 	}
 	p.SpecDifferences, p.RestartRequired, p.Pending = []string{}, []string{}, []string{}
 	return p

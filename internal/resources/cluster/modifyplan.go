@@ -156,7 +156,7 @@ func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Clust
 		m.Effective = withOutcomes(ctx, m, c.Want, result.Operations, ds)
 		planCA(ctx, m, was, c.Old, req.Private, ds)
 		m.PlannedOperations = listOf(ctx, result.Operations.Summary(), ds)
-		hideUncertain(ctx, m, was, c.Unknown, ds)
+		hideUncertain(ctx, m, was, c.Update, ds)
 		if result.Unplaced {
 			m.PlannedOperations = types.ListUnknown(types.StringType)
 		}

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
@@ -20,12 +21,16 @@ import (
 // hideUncertain marks as unknown the planned values that depend on unknown attributes. Terraform plans again when those are
 // known, and requires every known value of the first plan, including the length of a list. The second plan may also find
 // nothing to do and keep the state, so a value stays known only if it equals the state's.
-func hideUncertain(ctx context.Context, m, was *model.Cluster, unknown spec.Unknown, ds *diag.Diagnostics) {
+func hideUncertain(ctx context.Context, m, was *model.Cluster, u plan.Update, ds *diag.Diagnostics) {
+	unknown := u.Unknown
 	if len(unknown) == 0 {
 		return
 	}
 	m.PlannedOperations = types.ListUnknown(types.StringType)
-	m.ReadyNodes = types.ListUnknown(types.StringType)
+	disruptive := u.UnknownMayDisrupt()
+	if disruptive || !m.ReadyNodes.Equal(was.ReadyNodes) {
+		m.ReadyNodes = types.ListUnknown(types.StringType)
+	}
 	if len(was.Pending.Elements()) > 0 || !m.Pending.Equal(was.Pending) {
 		m.Pending = types.ListUnknown(types.StringType)
 	}
@@ -42,8 +47,10 @@ func hideUncertain(ctx context.Context, m, was *model.Cluster, unknown spec.Unkn
 	before := effectiveOf(ctx, was, ds)
 	certain := map[string]effectiveNode{}
 	for name, n := range effectiveOf(ctx, m, ds) {
-		n = n.onUnknownMachine()
-		unchanged := n.Agent == agentRunning && reflect.DeepEqual(n, before[name].onUnknownMachine())
+		if disruptive {
+			n = n.onUnknownMachine()
+		}
+		unchanged := n.Agent == agentRunning && reflect.DeepEqual(n.onUnknownMachine(), before[name].onUnknownMachine())
 		if unchanged && !unknown.Any("raft_logstore", "wal_failover", "nodes."+name+".raft_logstore") {
 			certain[name] = n
 		}
@@ -63,10 +70,7 @@ func withOutcomes(ctx context.Context, m *model.Cluster, want spec.Cluster, ops 
 		if o.Kind == plan.KindUpgrade {
 			n.AgentVersion = types.StringUnknown()
 		}
-		if o.MayChangeDisks() {
-			n = n.withUnknownDisks()
-		}
-		nodes[o.Node] = n
+		nodes[o.Node] = n.withUnknown(o.MayChange())
 	}
 	return plannedEffective(ctx, want.Names(), nodes, ds)
 }
@@ -74,17 +78,26 @@ func withOutcomes(ctx context.Context, m *model.Cluster, want spec.Cluster, ops 
 // onUnknownMachine returns n without the values that its machine determines rather than the configuration.
 func (n effectiveNode) onUnknownMachine() effectiveNode {
 	n.AgentVersion = types.StringUnknown()
-	return n.withUnknownDisks()
+	return n.withUnknown(platform.AllDiskValues)
 }
 
-// withUnknownDisks returns n with unknown devices and sizes.
-func (n effectiveNode) withUnknownDisks() effectiveNode {
+// withUnknown returns n without the given values.
+func (n effectiveNode) withUnknown(values platform.DiskValues) effectiveNode {
+	hide := func(s effectiveStore, size platform.DiskValues) effectiveStore {
+		if values&platform.DeviceNames != 0 {
+			s.Device = types.StringUnknown()
+		}
+		if values&size != 0 {
+			s.SizeBytes = types.Int64Unknown()
+		}
+		return s
+	}
 	n.Stores = slices.Clone(n.Stores)
 	for i, s := range n.Stores {
-		n.Stores[i] = s.withUnknownDisk()
+		n.Stores[i] = hide(s, platform.StoreSizes)
 	}
 	if n.SideDisk != nil {
-		n.SideDisk = new(n.SideDisk.withUnknownDisk())
+		n.SideDisk = new(hide(*n.SideDisk, platform.SideSize))
 	}
 	return n
 }

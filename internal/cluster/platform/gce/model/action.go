@@ -191,7 +191,7 @@ func (t Task) steps(serial bool) []platform.Step {
 		if a.Quiet {
 			continue
 		}
-		s := platform.Step{Text: a.String(), Impact: impacts[a.Do], Irreversible: a.Do == DeleteDisk || a.Do == GrowDisk || a.Grows}
+		s := a.step()
 		switch {
 		case serial && t.Replaces():
 			s.Impact = platform.Replaces
