@@ -72,23 +72,8 @@ func votersWithout(d spec.Cluster, name string) int {
 	return n
 }
 
-// localNotice returns the plan's warning about data that moves to another kind of disk, or about new nodes on local
-// SSDs.
+// localNotice returns the plan's warning about the nodes whose data is on local SSDs from now on, or nil.
 func localNotice(old, want spec.Cluster) *problem.Error {
-	is := want.Local()
-	if all := relocated(old, want); len(all) > 0 { // mayRelocate refuses more than one
-		name, to := all[0], "from its local SSD to a persistent disk"
-		if slices.Contains(is, name) {
-			to = "to a local SSD, and its persistent disk is deleted once it has rejoined as a full member"
-		}
-		p := &problem.Error{Field: "nodes." + name + ".data_disk_type", What: "This change replaces a data disk", Why: fmt.Sprintf(`The data of %s moves %s:
-    1. its machine is replaced, while the others serve
-    2. after a minute the old server is removed from the cluster
-    3. the new one joins, copies the data, and votes once it has been caught up for 10 s`, name, to)}
-		if slices.Contains(is, name) {
-			p.Next = "From then on, its data is lost whenever its machine stops, and it rejoins automatically."
-		}
-		return p
-	}
-	return onLocal(want, slices.DeleteFunc(is, func(name string) bool { _, there := old.Nodes[name]; return there }))
+	was := old.Local()
+	return onLocal(want, slices.DeleteFunc(want.Local(), func(name string) bool { return slices.Contains(was, name) }))
 }

@@ -40,12 +40,12 @@ func TestAnotherDataDisk(t *testing.T) {
 		notice   string // expected warning, if the plan is not refused
 	}{
 		"nothing":                      {from: "c", to: "c"},
-		"to a local SSD":               {to: "c", notice: "The data of c moves to a local SSD, and its persistent disk is deleted"},
-		"back":                         {from: "c", notice: "The data of c moves from its local SSD to a persistent disk"},
+		"to a local SSD":               {to: "c", notice: "The data of c is lost when its machine stops"},
+		"back":                         {from: "c"},
 		"two in one apply":             {nodes: "abcde", to: "de", refused: "the data disks of d, e would be replaced in one apply"},
 		"one for another":              {from: "b", to: "c", refused: "the data disks of b, c would be replaced in one apply"},
 		"another is down":              {to: "c", now: down("a"), refused: "the engine of a is not running"},
-		"the node itself is down":      {to: "c", now: down("c"), notice: "The data of c moves to a local SSD"},
+		"the node itself is down":      {to: "c", now: down("c"), notice: "The data of c is lost when its machine stops"},
 		"no majority without the node": {nodes: "ab", from: "b", refused: "without b the other servers are not a majority"},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -67,7 +67,7 @@ func TestAnotherDataDisk(t *testing.T) {
 			refusals := Refusals(old, want, known)
 			says(refusals, "This data disk cannot be replaced now", tc.refused)
 			if len(refusals) == 0 {
-				says(Notices(old, want, known, nil), "This change replaces a data disk", tc.notice)
+				says(Notices(old, want, known, nil), Local(onSSDs("abc", "c")).What, tc.notice)
 			}
 		})
 	}
