@@ -113,7 +113,7 @@ func ParseDestination(s string) (Destination, *Error) {
 	if err != nil {
 		return no("not a URL", next)
 	}
-	shown = (&url.URL{Scheme: u.Scheme, Opaque: u.Opaque, Host: u.Host, Path: u.Path}).String()
+	shown = (&url.URL{Scheme: u.Scheme, Host: u.Host, Path: u.Path}).String()
 	switch {
 	case u.User != nil:
 		return no("it contains credentials", "Keep them on the nodes: see credentials_file.")

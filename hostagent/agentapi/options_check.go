@@ -196,12 +196,20 @@ func (s LogSink) check(at string, taken []string) *Error {
 		}
 	case s.Net == "unix":
 		if s.Address != "" {
-			return checkString(at+"address", `is:"path"`, s.Address)
+			return s.checkAddress(at, formats["path"])
 		}
 	case s.Type == SyslogSink, s.Type == FluentSink:
-		return checkString(at+"address", `is:"hostport"`, s.Address)
+		return s.checkAddress(at, formats["hostport"])
 	}
 	return nil
+}
+
+// checkAddress does not quote the address, which may be a URL with a token.
+func (s LogSink) checkAddress(at string, f format) *Error {
+	if f.valid(s.Address) {
+		return nil
+	}
+	return bad(at+"address", "…", "not "+f.what, f.next)
 }
 
 // localityRE matches KEY=VALUE pairs that are separated by commas.

@@ -309,7 +309,7 @@ func (s *Spec) checkStores() *Error {
 		}
 		for _, a := range st.Attrs {
 			if a == "" || strings.ContainsAny(a, ",:= \t\n") {
-				return bad(field+".attrs", a, "not a valid attribute", "Use strings without spaces, commas, colons or equals signs.")
+				return bad(field+".attrs", "…", "not a valid attribute", "Use strings without spaces, commas, colons or equals signs.")
 			}
 		}
 	}

@@ -6,9 +6,11 @@ package logs
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
+	"net/url"
 )
 
 // httpOutput posts each batch as newline-delimited records.
@@ -38,7 +40,7 @@ func (o *httpOutput) write(ctx context.Context, batch []record) (int, error) {
 	}
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, o.Address, &body)
 	if err != nil {
-		return 0, err
+		return 0, withoutURL(err)
 	}
 	req.Header.Set("Content-Type", "application/x-ndjson")
 	if o.Format == Text {
@@ -49,7 +51,7 @@ func (o *httpOutput) write(ctx context.Context, batch []record) (int, error) {
 	}
 	resp, err := o.client.Do(req)
 	if err != nil {
-		return 0, err
+		return 0, withoutURL(err)
 	}
 	defer func() { _ = resp.Body.Close() }()                      // it was read
 	_, _ = io.Copy(io.Discard, io.LimitReader(resp.Body, 64*kib)) // drain the body so that the connection is reused
@@ -61,6 +63,14 @@ func (o *httpOutput) write(ctx context.Context, batch []record) (int, error) {
 	default:
 		return 0, fmt.Errorf("%w: %s", errRejected, resp.Status)
 	}
+}
+
+// withoutURL removes the address from the error of a request, because its path or query may contain a token.
+func withoutURL(err error) error {
+	if failed, ok := errors.AsType[*url.Error](err); ok {
+		return failed.Err
+	}
+	return err
 }
 
 // reopen implements output.

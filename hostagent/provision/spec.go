@@ -90,7 +90,7 @@ func (p *parser) values(field string, plain, secret map[string]string) map[strin
 	for _, name := range slices.Sorted(maps.Keys(secret)) {
 		of := secret[name]
 		if _, ok := all[name]; ok {
-			p.bad(field+"."+name, of, "a variable "+name+" that is not a secret also exists", "Specify only one of them.")
+			p.bad(field+"."+name, "…", "a variable "+name+" that is not a secret also exists", "Specify only one of them.")
 		}
 		if of == "" {
 			p.bad(field+"."+name, of, "not the name of a secret", "Specify one of the secrets that are sent with the spec.")

@@ -275,7 +275,7 @@ func cleanPath(p string) bool {
 
 func (sh *Shell) check(at string) *agentapi.Error {
 	if (len(sh.Inline) == 0) == (sh.Script == "") {
-		return bad(at+".inline", strings.Join(sh.Inline, "; "), "exactly one of inline and script is required", "Specify one of them.")
+		return bad(at+".inline", "…", "exactly one of inline and script is required", "Specify one of them.")
 	}
 	if text := sh.text(); len(text) > maxText || !utf8.ValidString(text) || strings.ContainsRune(text, 0) {
 		return bad(at+".script", fmt.Sprintf("%d bytes", len(text)), "not text of at most 1 MiB", "Keep large data in files.")
@@ -285,7 +285,7 @@ func (sh *Shell) check(at string) *agentapi.Error {
 		case !envRE.MatchString(name):
 			return bad(at+".env", name, "not a valid variable name", "Use letters, digits and underscores.")
 		case strings.ContainsRune(sh.Env[name].text, 0):
-			return bad(at+".env."+name, sh.Env[name], "it contains a NUL byte", "Encode it.")
+			return bad(at+".env."+name, "…", "it contains a NUL byte", "Encode it.")
 		}
 	}
 	if sh.User != "" && !userRE.MatchString(sh.User) {

@@ -113,7 +113,7 @@ func (c *cloud) testInPlace(t *testing.T) {
 	if out := c.tf.Must(t, 1, "apply", "-input=false", "saved"); !strings.Contains(terraform.Unwrap(out), "Plan again") || c.instance("a").GetLabels()["team"] != "sales" {
 		t.Errorf("a stale plan:\n%s", out)
 	}
-	if out := c.plan(); !strings.Contains(out, "label machine "+c.name+"-a (team: sales → orders)") || strings.Contains(out, "stop machine") {
+	if out := c.plan(); !strings.Contains(out, "label machine "+c.name+"-a (set team)") || strings.Contains(out, "stop machine") {
 		t.Errorf("the plan:\n%s", out)
 	}
 	c.tf.Apply(t)

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -133,7 +134,7 @@ func (p *provisioning) preview(ctx context.Context, spec *agentapi.Spec) error {
 		if absent {
 			break // without an agent, the entire spec is new
 		}
-		fmt.Fprintf(out, "change %s from %q to %q%s\n", c.Attribute, c.From, c.To, map[bool]string{true: " (requires an engine restart)"}[c.Restart])
+		fmt.Fprintf(out, "change %s from %q to %q%s\n", c.Attribute, freeform.Mask(c.Attribute, c.From), freeform.Mask(c.Attribute, c.To), map[bool]string{true: " (requires an engine restart)"}[c.Restart])
 	}
 	for _, pr := range res.Problems {
 		fmt.Fprintf(out, "problem: %s: %s\n  %s\n", pr.What, pr.Why, pr.Next)
@@ -277,7 +278,7 @@ func unfinished(st agentapi.Status, what string) error {
 func (p *provisioning) printNextSteps(st agentapi.Status) {
 	out := p.env.Stdout
 	for _, c := range st.Engine.RestartRequired {
-		fmt.Fprintf(out, "requires an engine restart: %s %q → %q\n", c.Attribute, c.From, c.To)
+		fmt.Fprintf(out, "requires an engine restart: %s %q → %q\n", c.Attribute, freeform.Mask(c.Attribute, c.From), freeform.Mask(c.Attribute, c.To))
 	}
 	fmt.Fprintf(out, "\nThe engine of node %s is running as process %d of %s. Its HTTP API is at %s.\n", st.Node, st.Engine.PID, units.EngineUnit, st.Engine.HTTPAddress)
 	if st.Engine.HTTPAddress != command.DefaultHTTPAddr {

@@ -64,6 +64,9 @@ var rules = map[string]Rule{
 	"GCE.tags[]": CloudName("tag"), "GCE.client_tags[]": CloudName("tag"), "GCE.dns_tags[]": CloudName("tag"), "GCE.datacenter_tags[]": CloudName("tag"),
 }
 
+// unquoted has the keys of rules whose errors omit the value. It is free-form, or may be a private key in place of a public one.
+var unquoted = map[string]bool{"Store.attrs[]": true, "GCE.public_key": true, "Node.host_keys[]": true}
+
 // optionalRules is like rules, for the attributes to which Source.ZeroIsUnset applies.
 var optionalRules = map[string]Rule{
 	"Document.http_hosts": NotEmpty, "Document.restore_from": NotEmpty,

@@ -105,7 +105,7 @@ func (c Cluster) Location() (spec.Location, error) {
 			key, err := spec.HostKey(line)
 			if err != nil {
 				return spec.Location{}, &problem.Error{Field: fmt.Sprintf("nodes.%s.host_keys.%d", name, i), What: "Invalid host key",
-					Why: fmt.Sprintf("nodes[%q].host_keys: %q: %v", name, line, err)}
+					Why: fmt.Sprintf("nodes[%q].host_keys: %v", name, err)}
 			}
 			machine.HostKeys = append(machine.HostKeys, key)
 		}

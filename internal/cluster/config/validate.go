@@ -180,6 +180,9 @@ func (v *validator) checkValue(at, key, value, shown string) {
 	if rule == nil {
 		return
 	}
+	if value != "" && unquoted[key] {
+		shown = `"…"`
+	}
 	if p := rule(value); p != nil {
 		v.refuse(at, p.What, fmt.Sprintf("%s = %s: %s", at, shown, p.Why), p.Next)
 	}

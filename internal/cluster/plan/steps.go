@@ -11,6 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -201,7 +202,7 @@ func RaisesLevel(partition string) Operation {
 
 // Restores returns the operation that restores a snapshot into a new cluster.
 func Restores(want spec.Cluster) Operation {
-	step := "restore the keys of " + want.RestoreFrom
+	step := "restore the keys of " + freeform.URL(want.RestoreFrom)
 	if want.RestoreKeepACLs {
 		step += " with its sessions and locks, without its ACL tokens"
 	} else {

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -79,7 +80,7 @@ func (w *Apply) restore(ctx context.Context) error {
 			if needsIdentity(err) {
 				next = setIdentity + " " + next
 			}
-			return &problem.Error{Field: "restore_from", What: "The restore failed", Why: fmt.Sprintf("%s: %v", w.Want.RestoreFrom, err), Err: err, Next: next}
+			return &problem.Error{Field: "restore_from", What: "The restore failed", Why: fmt.Sprintf("%s: %v", freeform.URL(w.Want.RestoreFrom), err), Err: err, Next: next}
 		}
 	case w.Restore:
 		return w.restoreOpen(ctx)
@@ -103,7 +104,7 @@ func (w *Apply) restoreOpen(ctx context.Context) error {
 		switch keys := nodes.Keys(); {
 		case keys > 0:
 			w.Notices = append(w.Notices, problem.Error{Field: "restore_from", What: "Nothing was restored: the cluster holds keys",
-				Why:  fmt.Sprintf("it has %d keys, which clients wrote or an earlier apply restored from %s", keys, w.Want.RestoreFrom),
+				Why:  fmt.Sprintf("it has %d keys, which clients wrote or an earlier apply restored from %s", keys, freeform.URL(w.Want.RestoreFrom)),
 				Next: "Inspect them. To replace them, " + manually})
 			return nil
 		case options.IsRestoreSource(w.Want.RestoreFrom):
@@ -112,7 +113,7 @@ func (w *Apply) restoreOpen(ctx context.Context) error {
 				Next: "Set restore_from to a file, or remove it and " + manually}
 		}
 		if err := w.restoreOnce(ctx, nodes); err != nil {
-			return fmt.Errorf("restore %s: %w", w.Want.RestoreFrom, err)
+			return fmt.Errorf("restore %s: %w", freeform.URL(w.Want.RestoreFrom), err)
 		}
 		return nil
 	})

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -142,7 +143,7 @@ func dataLost(d spec.Cluster, loss totalLoss) problem.Error {
 // notices returns the warnings about the consequences of a rebuild.
 func (l totalLoss) notices(want spec.Cluster) []problem.Error {
 	restored := problem.Error{Field: "restore_from", What: "This change recreates and restores the cluster",
-		Why:  "all data disks were lost. The cluster keeps its ID and gets the data of " + want.RestoreFrom + "; later writes are lost",
+		Why:  "all data disks were lost. The cluster keeps its ID and gets the data of " + freeform.URL(want.RestoreFrom) + "; later writes are lost",
 		Next: "If the disks still exist, put them back and plan again."}
 	if l.Resumes {
 		restored.Next = "This apply resumes one that was interrupted."

@@ -25,3 +25,21 @@ func Mask(attribute, value string) string {
 	}
 	return value
 }
+
+var userInfo = regexp.MustCompile(`://.*@`)
+
+// URL returns a URL without the parts that can hold credentials: its user, query and fragment. It need not be valid. Any
+// other text, such as the path of a file, is returned unchanged.
+func URL(text string) string {
+	if !strings.Contains(text, "://") {
+		return text
+	}
+	end := strings.IndexAny(text, "?#")
+	switch {
+	case end < 0:
+		end = len(text)
+	case strings.Contains(text[end:], "@"): // the separator may be a part of a password
+		return agentapi.Hidden
+	}
+	return userInfo.ReplaceAllString(text[:end], "://")
+}

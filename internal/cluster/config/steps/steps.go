@@ -147,7 +147,7 @@ func Problems(steps []agentapi.Step, nodes, secrets []string) []problem.Error {
 		for _, field := range slices.Sorted(maps.Keys(named)) {
 			if secrets != nil && !slices.Contains(secrets, named[field]) {
 				all = append(all, problem.Error{Field: at + field, What: "No such secret",
-					Why:  fmt.Sprintf("the step %s: %s = %q, but provision_secrets has no such entry", s.Name, field, named[field]),
+					Why:  fmt.Sprintf("the step %s: %s must be the name of a secret, but provision_secrets has no such entry", s.Name, field),
 					Next: "Add it to provision_secrets, which is not stored in the plan or the state."})
 			}
 		}

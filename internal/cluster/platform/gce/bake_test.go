@@ -192,7 +192,7 @@ func TestBakePreflight(t *testing.T) {
 		"every field is invalid": {func(r *ImageSpec, o *BuildMachine) {
 			*r = ImageSpec{Name: "Base", Source: "Debian", Family: "-", Labels: map[string]string{"holdfast-x": "", "A": "b"}}
 			*o = BuildMachine{Network: "default", Tags: []string{"A"}}
-		}, []string{`name "Base"`, `source image "Debian"`, `family "-"`, "holdfast-x", "A=b", "zone", "machine type", "user", `tag "A"`}},
+		}, []string{`name "Base"`, `source image "Debian"`, `family "-"`, "holdfast-x", `label "A"`, "zone", "machine type", "user", `tag "A"`}},
 		"too long":     {func(r *ImageSpec, _ *BuildMachine) { r.Name = strings.Repeat("a", model.MaxSpecName+1) }, []string{"up to 52"}},
 		"zone":         {func(_ *ImageSpec, o *BuildMachine) { o.Zone = "us-east9-z" }, []string{"zone us-east9-z: it does not exist"}},
 		"machine type": {func(_ *ImageSpec, o *BuildMachine) { o.MachineType = "z9-mega" }, []string{"machine type z9-mega in us-east4-a"}},

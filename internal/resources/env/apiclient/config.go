@@ -20,6 +20,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
@@ -95,7 +96,7 @@ func (c Config) defaultEndpoints(hasToken bool) ([]string, error) {
 		}
 		u, err := url.Parse(all[i])
 		if err != nil || u.Hostname() == "" || u.Scheme != "http" && u.Scheme != "https" {
-			return nil, refusal("Invalid API endpoint", fmt.Sprintf("%q is not an HTTP or HTTPS address", address), "Use https://HOST:PORT in api.endpoints or HOLDFAST_HTTP_ADDR.", nil)
+			return nil, refusal("Invalid API endpoint", fmt.Sprintf("%q is not an HTTP or HTTPS address", freeform.URL(address)), "Use https://HOST:PORT in api.endpoints or HOLDFAST_HTTP_ADDR.", nil)
 		}
 		if hasToken && u.Scheme == "http" && u.Hostname() != "localhost" && !net.ParseIP(u.Hostname()).IsLoopback() {
 			return nil, refusal("The token would be sent unencrypted", all[i]+" uses neither HTTPS nor loopback", "Use https://HOST:PORT in api.endpoints or HOLDFAST_HTTP_ADDR.", nil)

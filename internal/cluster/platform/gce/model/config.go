@@ -204,7 +204,7 @@ func (c Config) Validate() error {
 		if strings.HasPrefix(k, "holdfast-") {
 			wrong("label", k, errReserved, "Use another key.")
 		} else if !keyRE.MatchString(k) || !valueRE.MatchString(c.Labels[k]) {
-			wrong("label", k+"="+c.Labels[k], errLabel, "Use another one.")
+			wrong("label", k, errLabel, "Use another one.")
 		}
 	}
 	for _, t := range c.Tags {

@@ -44,7 +44,8 @@ func abridged(s string) string {
 	return string(r[:keep]) + "…" + string(r[len(r)-keep:])
 }
 
-// differing lists the entries in which labels differ, except for the record of declared keys.
+// differing lists the entries in which labels differ, except for the record of declared keys. It omits the values of the
+// user's labels, which may be sensitive.
 func differing(want, have map[string]string) string {
 	value := func(m map[string]string, key string) string {
 		if v, ok := m[key]; ok {
@@ -56,8 +57,16 @@ func differing(want, have map[string]string) string {
 	slices.Sort(keys)
 	var d differences
 	for _, key := range slices.Compact(keys) {
-		if !strings.HasPrefix(key, labelDeclared) {
-			d.compare(key, value(have, key), value(want, key))
+		from := value(have, key)
+		to := value(want, key)
+		switch {
+		case from == to, strings.HasPrefix(key, labelDeclared):
+		case strings.HasPrefix(key, "holdfast-"):
+			d.compare(key, from, to)
+		case to != "":
+			d = append(d, "set "+key)
+		default:
+			d = append(d, "remove "+key)
 		}
 	}
 	return d.String()

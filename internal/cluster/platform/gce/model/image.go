@@ -74,7 +74,7 @@ func (r ImageSpec) Validate() error {
 		if strings.HasPrefix(k, "holdfast-") {
 			wrong("label", k, errReserved)
 		} else if !keyRE.MatchString(k) || !valueRE.MatchString(r.Labels[k]) {
-			wrong("label", k+"="+r.Labels[k], errLabel)
+			wrong("label", k, errLabel)
 		}
 	}
 	return all.Join("the image cannot be created as configured")
