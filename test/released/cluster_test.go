@@ -5,12 +5,16 @@ package released
 
 import (
 	"encoding/json"
+	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"syscall"
 	"testing"
+
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
@@ -43,7 +47,7 @@ output "endpoint" {
 const clusterArchive = "cluster.tar.gz"
 
 // TestCluster runs terraform apply on the configuration, state and disks of a cluster that the release created, as if
-// its machine had been powered off.
+// its machine had been powered off. Once the cluster runs this version, the release's own state gives an empty plan.
 func TestCluster(t *testing.T) {
 	if os.Getuid() != 0 {
 		t.Skip("requires root: the cluster's disks are loop devices")
@@ -55,10 +59,51 @@ func TestCluster(t *testing.T) {
 	tf := terraform.New(t, "local")
 	unpack(t, clusterArchive, tf.Path)
 	defer tf.Must(t, 0, "destroy", "-refresh=false", "-auto-approve", "-input=false")
+	state, err := os.ReadFile(filepath.Join(tf.Path, "terraform.tfstate"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	requireOnlyUpgrade(t, tf)
 	tf.Apply(t)
 	tf.RequireEmptyPlan(t)
+	tf.File(t, "terraform.tfstate", string(state))
+	tf.Must(t, 0, "plan", "-detailed-exitcode", "-input=false")
 	if got := greeting(t, tf); got != "hello" {
 		t.Errorf("the key is %q", got)
+	}
+}
+
+// upgradeStep matches the steps that start and upgrade the stopped cluster.
+var upgradeStep = regexp.MustCompile(`^(node a: (reconnect to its agent|program: )|allow new formats)`)
+
+// requireOnlyUpgrade checks that a plan changes no configurable attribute and no other resource, and has no other steps.
+func requireOnlyUpgrade(t *testing.T, tf *terraform.Dir) {
+	t.Helper()
+	tf.Must(t, 0, "plan", "-input=false", "-out=saved")
+	var saved struct {
+		Resources []struct {
+			Address string
+			Change  struct{ Before, After map[string]any }
+		} `json:"resource_changes"`
+	}
+	err := json.Unmarshal([]byte(tf.Must(t, 0, "show", "-json", "saved")), &saved)
+	if err != nil || len(saved.Resources) != 2 {
+		t.Fatalf("the plan has %d resources (%v)", len(saved.Resources), err)
+	}
+	for _, r := range saved.Resources {
+		steps, _ := r.Change.After["planned_operations"].([]any)
+		for _, step := range steps {
+			if !upgradeStep.MatchString(fmt.Sprint(step)) {
+				t.Errorf("the plan has the step %q", step)
+			}
+		}
+		for _, observed := range []string{"effective", "ready_nodes", "planned_operations"} {
+			delete(r.Change.Before, observed)
+			delete(r.Change.After, observed)
+		}
+		if diff := cmp.Diff(r.Change.Before, r.Change.After); diff != "" {
+			t.Errorf("the plan changes %s:\n%s", r.Address, diff)
+		}
 	}
 }
 
