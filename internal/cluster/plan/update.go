@@ -124,7 +124,11 @@ func Compute(u Update, seen Observation) Result {
 	} else if u.NeedsDryRun() { // show the dry run as warnings, not operations, because the second plan could differ
 		unlisted := maps.Clone(seen.Platform)
 		maps.DeleteFunc(unlisted, func(node string, steps []platform.Step) bool { return slices.Equal(steps, base.Platform[node]) })
-		r.Warnings = append(r.Warnings, DryRun(seen.Pending, seen.Rejected, PlatformOperations(want.Location, unlisted))...)
+		created := r.Operations.Of(KindCreate).Nodes()
+		before := PlatformOperations(want.Location, unlisted).Where(func(o Operation) bool {
+			return o.destructive() || !slices.Contains(created, o.Node)
+		})
+		r.Warnings = append(r.Warnings, DryRun(seen.Pending, seen.Rejected, before)...)
 	}
 	r.OnApply.Warnings = append(r.Operations.Warnings(u.Want), present(base.caNotice(u.Old, u.Want, r.Operations))...)
 	if seen.BinaryRefused != nil {
