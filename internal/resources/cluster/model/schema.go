@@ -53,7 +53,7 @@ func Schema(ctx context.Context) schema.Schema {
 			"nodes": schema.MapNestedAttribute{
 				Required: true,
 				MarkdownDescription: "The nodes, keyed by name (a lowercase DNS label). Use an odd number of voters: an even number does not increase failure " +
-					"tolerance. Add and remove nodes in separate applies.",
+					"tolerance. One apply can add and remove nodes: the new servers join before the old ones leave.",
 				NestedObject: schema.NestedAttributeObject{Attributes: nodeAttributes()},
 			},
 			"ports": object("Ports of every node, Consul's by default. Only `dns` can be changed after creation.", map[string]schema.Attribute{
