@@ -26,13 +26,6 @@ func asKnown(d spec.Cluster) map[string]Known {
 	return all
 }
 
-// setKnown modifies the known state of one node.
-func setKnown(now map[string]Known, name string, change func(*Known)) {
-	k := now[name]
-	change(&k)
-	now[name] = k
-}
-
 // down returns a function that marks the named node's engine as not running.
 func down(name string) func(map[string]Known) {
 	return func(now map[string]Known) {
