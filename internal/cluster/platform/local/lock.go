@@ -32,6 +32,7 @@ var errBusy = errors.New("another run has locked it")
 func (l *Local) lock(ctx context.Context, say say) (unlock func() error, err error) {
 	deadline := time.Now().Add(lockWait)
 	told := false
+	var taken time.Time
 	for {
 		f, holder, err := tryLock(l.lockPath())
 		if err != nil {
@@ -39,6 +40,11 @@ func (l *Local) lock(ctx context.Context, say say) (unlock func() error, err err
 		}
 		if f != nil {
 			return func() error { return errors.Join(l.tidy(), f.Close()) }, nil
+		}
+		// Each holder writes the file, and gets the full time, because the nodes of a pool take many turns.
+		if fi, err := os.Stat(l.lockPath()); err == nil && !fi.ModTime().Equal(taken) {
+			taken = fi.ModTime()
+			deadline = time.Now().Add(lockWait)
 		}
 		if !told {
 			told = true
