@@ -6,6 +6,8 @@ package provider_test
 import (
 	"fmt"
 	"net"
+	"os"
+	"path/filepath"
 	"slices"
 	"testing"
 
@@ -56,7 +58,7 @@ func (s *site) restartedOnly(want ...string) resource.TestCheckFunc {
 }
 
 // TestAccPool moves a client node into a pool, changes the pool while one node is broken, lets it follow a new server and a new
-// CA, imports it, and removes a node.
+// CA, imports it, removes a node, and lets it follow an upgrade.
 func TestAccPool(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, true)
@@ -70,6 +72,14 @@ func TestAccPool(t *testing.T) {
 	all := resource.ComposeAggregateTestCheckFunc
 	ready := resource.TestCheckResourceAttr(poolAddress, "unready_nodes.#", "0")
 	var other net.Listener
+	program, err := os.ReadFile(os.Getenv("HOLDFAST_BINARY"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	next := filepath.Join(t.TempDir(), "holdfast")
+	if err := os.WriteFile(next, append(program, 0), 0o755); err != nil { // a different binary with the same behavior
+		t.Fatal(err)
+	}
 	resource.Test(t, resource.TestCase{
 		ProtoV6ProviderFactories: s.providers(),
 		CheckDestroy:             func(*terraform.State) error { return s.goneWithoutTrace() },
@@ -112,6 +122,10 @@ func TestAccPool(t *testing.T) {
 				return nil
 			}),
 		}, {
+			Config:   "provider \"holdfast\" { read_only = true }\n" + s.withPool(grown, "2", nodes+option),
+			PlanOnly: true,
+		}, {
+			Config:                               s.withPool(grown, "2", nodes+option),
 			ResourceName:                         poolAddress,
 			ImportState:                          true,
 			ImportStateId:                        "local:" + s.dir + "#web",
@@ -126,6 +140,10 @@ func TestAccPool(t *testing.T) {
 				}
 				return err
 			}),
+		}, {
+			Config: fmt.Sprintf("provider \"holdfast\" { binary = %q }\n", next) +
+				s.withPool(grown+fmt.Sprintf("\nbinary = %q", next), "2", "nodes = { y = {}, z = {} }\n"+option),
+			Check: all(ready, s.restartedOnly("a", "y", "z")),
 		}},
 	})
 }

@@ -6,6 +6,7 @@ package cluster
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
@@ -70,6 +71,11 @@ func (r *Pool) ValidateConfig(ctx context.Context, req resource.ValidateConfigRe
 
 // Read implements resource.Resource. A pool stays in the state even without its cluster, because its machines may remain.
 func (r *Pool) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
+	retryRead(ctx, req, resp, r.read)
+}
+
+// read is one attempt of Read.
+func (r *Pool) read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
 	ds := &resp.Diagnostics
 	r.shared.pinHostKeys(ctx, req.Private, ds)
 	c := model.PoolOf(req.State.Raw)
@@ -91,6 +97,9 @@ func (r *Pool) Read(ctx context.Context, req resource.ReadRequest, resp *resourc
 	seen := r.record(ctx, w, &resp.State, resp.Private, ds)
 	if err := cmp.Or(seen.MachinesErr, seen.Unanswered); err != nil {
 		unobserved("The machines of the pool could not be observed", err)
+	}
+	if err := errors.Join(unobservedNodes(seen, w.Want.Names())...); err != nil && r.shared.env.ReadOnly {
+		unobserved("The refresh is incomplete", err)
 	}
 	everyone := maps.Clone(seen.Nodes)
 	maps.Copy(everyone, servers.Nodes) // whether a client node is cut off depends on them

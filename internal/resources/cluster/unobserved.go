@@ -33,9 +33,14 @@ const (
 
 // Read implements resource.Resource. An unresponsive node causes a warning, or an error if the provider is read-only.
 func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
+	retryRead(ctx, req, resp, r.read)
+}
+
+// retryRead repeats read while what it could not observe may return.
+func retryRead(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse, read func(context.Context, resource.ReadRequest, *resource.ReadResponse)) {
 	before, began := *resp, time.Now()
 	for attempt := 1; ; attempt++ {
-		r.read(ctx, req, resp)
+		read(ctx, req, resp)
 		if attempt == refreshAttempts || time.Since(began) > refreshWindow || !mayPass(resp.Diagnostics) || !retry.Sleep(ctx, refreshPause) {
 			return
 		}
@@ -61,17 +66,7 @@ var (
 // unobserved returns the parts of the cluster that the observation could not compare with the configuration, or nil. A node whose
 // machine the platform reports as stopped or missing was observed: that is drift.
 func (v observation) unobserved(names []string) *problem.Error {
-	var all []error
-	absent := func(s platform.Step) bool { return s.Impact == platform.Starts || s.Impact == platform.Creates }
-	for _, name := range names {
-		_, reported := v.seen.Pending[name]
-		switch n := v.seen.Nodes[name]; {
-		case !n.Reachable() && !slices.ContainsFunc(v.seen.Platform[name], absent):
-			all = append(all, fmt.Errorf("node %s: %w", name, n.Err))
-		case n.Reachable() && !reported:
-			all = append(all, fmt.Errorf("node %s: %w", name, errNoPending))
-		}
-	}
+	all := unobservedNodes(v.seen, names)
 	if len(all) == 0 { // otherwise these have the same cause
 		all = append(all, v.failures...)
 	}
@@ -107,4 +102,20 @@ func notDrift(v health.Verdict) health.Verdict {
 		}
 	}
 	return v
+}
+
+// unobservedNodes is the part of unobserved that concerns single nodes.
+func unobservedNodes(seen plan.Observation, names []string) []error {
+	var all []error
+	absent := func(s platform.Step) bool { return s.Impact == platform.Starts || s.Impact == platform.Creates }
+	for _, name := range names {
+		_, reported := seen.Pending[name]
+		switch n := seen.Nodes[name]; {
+		case !n.Reachable() && !slices.ContainsFunc(seen.Platform[name], absent):
+			all = append(all, fmt.Errorf("node %s: %w", name, n.Err))
+		case n.Reachable() && !reported:
+			all = append(all, fmt.Errorf("node %s: %w", name, errNoPending))
+		}
+	}
+	return all
 }
