@@ -67,7 +67,7 @@ func (m *machine) unapplied(c edits.Config) (paths []string) {
 	}
 	steps := []any{len(m.steps), map[string]any{"name": "tune", "shell": map[string]any{"inline": strings.Split(m.steps["tune"].commands, "\n")}}}
 	have := map[string]any{
-		"node_meta.token":                   m.spec.Options.NodeMeta["token"],
+		"node_meta.token":                   m.spec.NodeMeta["token"],
 		"log.level":                         m.spec.Log.Level,
 		"raft_logstore.wal.segment_size_mb": m.spec.RaftLogStore.WAL.SegmentSizeMB,
 		"provision":                         steps,
