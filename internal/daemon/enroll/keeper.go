@@ -179,7 +179,10 @@ func (k *Keeper) report(failure *enrollproto.Refusal) {
 	} else if k.busySince.IsZero() {
 		k.busySince = time.Now()
 	}
-	if failure == nil || time.Since(k.busySince) < busyGrace {
+	if time.Since(k.busySince) < busyGrace { // an earlier problem remains
+		return
+	}
+	if failure == nil {
 		k.problem.Store(nil)
 		return
 	}
