@@ -12,6 +12,9 @@ func (a Action) step() platform.Step {
 		s.Text += ", which erases its local SSDs"
 		s.Irreversible = true
 	}
+	if a.Do == RebootInstance && a.Instance.Local() { // its reason says that it may erase them
+		s.Irreversible = true
+	}
 	return s
 }
 
