@@ -68,7 +68,7 @@ var tolerant = []move{
 	{2, "", func(e *edit) { e.add(Client) }},
 	{4, "", (*edit).replaceDead},
 	{2, "", (*edit).removeDead},
-	{1, GCE, func(e *edit) { e.set("gce.labels.release", "v"+strconv.Itoa(e.next())) }},
+	{1, GCE, func(e *edit) { e.trigger("gce.labels.release") }},
 	{1, GCE, func(e *edit) { e.trigger("gce.metadata.release") }},
 }
 
