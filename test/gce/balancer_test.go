@@ -33,6 +33,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/world"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/planned"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
@@ -94,7 +95,8 @@ func TestLoadBalancer(t *testing.T) {
 		t.Helper()
 		before := app.written.Load()
 		applied := c.tf.Must(t, 0, "apply", "-auto-approve", "-input=false")
-		if n := strings.Count(applied, step+", after draining it for 3s"); n != times {
+		diff, _, _ := strings.Cut(applied, "\nPlan: ") // warnings repeat some steps
+		if n := strings.Count(planned.Expand(diff), step+", after draining it for 3s"); n != times {
 			t.Errorf("%s: the plan shows %d drains, want %d:\n%s", what, n, times, applied)
 		}
 		if t.Logf("%s: %d writes", what, app.written.Load()-before); t.Failed() {
@@ -123,7 +125,7 @@ func TestLoadBalancer(t *testing.T) {
 
 	c.configure("nodes", `["a", "b"]`)
 	delete(c.zones, "c")
-	rollOut("removal", "delete the disks", 1)
+	rollOut("removal", "delete the disks and the machine", 1)
 
 	stop()
 	listed, err := app.do(t.Context(), http.MethodGet, "/v1/kv/app/load/?keys&consistent", true)

@@ -78,11 +78,12 @@ func TestPlans(t *testing.T) {
 	}
 }
 
-var effectiveDiff = regexp.MustCompile(`(?ms)^      ~ effective .*?^        }\n`)
+// perNode matches what released interfaces list for each node: effective, and the destructive steps.
+var perNode = regexp.MustCompile(`(?ms)^      ~ effective .*?^        }\n|^ +\+ "node [b-e]: gce: (?:delete machine|grow disk)[^\n]*\n`)
 
 func (e commonEdit) countLines(plan string) int {
 	if e.effective {
-		plan = effectiveDiff.ReplaceAllString(plan, "")
+		plan = perNode.ReplaceAllString(plan, "")
 	}
 	return strings.Count(plan, "\n")
 }

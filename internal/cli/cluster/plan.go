@@ -75,7 +75,7 @@ func (o *fileOptions) show(c *manage.Cluster, p *manage.Plan) error {
 func printPlan(out io.Writer, c *manage.Cluster, p *manage.Plan) {
 	if len(p.Changes) > 0 {
 		fmt.Fprintf(out, "Cluster %s, %s:\n\n", c.Want.Name, c.Want.Location)
-		for _, line := range p.Changes {
+		for _, line := range p.Summary {
 			fmt.Fprintf(out, "  %s\n", line)
 		}
 		fmt.Fprintln(out)

@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"os"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
@@ -27,7 +28,9 @@ const (
 // Plan describes what an apply would do, with any errors and warnings.
 type Plan struct {
 	Action string `json:"action"`
-	// Changes is the summary of the operations, followed by the changes of records.
+	// Summary is for readers: the operations with the worst first, followed by the changes of records.
+	Summary []string `json:"-"`
+	// Changes has one line per difference, in the order of the apply.
 	Changes []string `json:"changes"`
 	// Operations are the steps of the apply, one for each node. Changes also has those that only update records.
 	Operations plan.Operations `json:"operations"`
@@ -79,7 +82,12 @@ func (c *Cluster) Plan(ctx context.Context) *Plan {
 	default:
 		c.planChanges(ctx, p)
 	}
-	p.Changes = append(p.Operations.Summary(), p.Changes...)
+	p.Summary = append(p.Operations.Summary(), p.Changes...)
+	if p.Action == Create {
+		p.Changes = append(p.Changes, p.Operations.Lines()...)
+	} else {
+		p.Changes = append(p.Changes, together(p.Operations)...)
+	}
 	if p.Action == None && len(p.Changes) > 0 && len(p.Errors) == 0 {
 		p.Action = Update
 	}
@@ -212,4 +220,29 @@ func (c *Cluster) update(p *Plan) plan.Update {
 		u.Tolerate = plan.ToleratePlatform
 	}
 	return u
+}
+
+// together returns one line for an operation that several nodes have in common: "nodes a, c: start engine".
+func together(ops plan.Operations) []string {
+	var order []string
+	nodes := map[string][]string{}
+	for _, o := range ops {
+		what := o.Description()
+		if nodes[what] == nil {
+			order = append(order, what)
+		}
+		nodes[what] = append(nodes[what], o.Node)
+	}
+	var all []string
+	for _, what := range order {
+		switch names := nodes[what]; {
+		case names[0] == "":
+			all = append(all, what)
+		case len(names) == 1:
+			all = append(all, "node "+names[0]+": "+what)
+		default:
+			all = append(all, "nodes "+strings.Join(names, ", ")+": "+what)
+		}
+	}
+	return all
 }

@@ -14,6 +14,14 @@ import (
 // Summary returns one line for each distinct step, with its nodes: "nodes a, c: start engine". The worst step is first, and
 // equally severe ones keep their order. The result is never nil.
 func (ops Operations) Summary() []string {
+	return ops.summarize(func(Operation) bool { return false })
+}
+
+// ForPolicies is Summary with a line per node for each destructive step. A policy that forbids such a step may match the form
+// in which it was released, and would otherwise let it pass.
+func (ops Operations) ForPolicies() []string { return ops.summarize(Operation.destructive) }
+
+func (ops Operations) summarize(perNode func(Operation) bool) []string {
 	sorted := slices.Clone(ops)
 	slices.SortStableFunc(sorted, func(a, b Operation) int {
 		return cmp.Or(trueFirst(a.destructive(), b.destructive()), cmp.Compare(severity[b.Effect], severity[a.Effect]))
@@ -26,6 +34,9 @@ func (ops Operations) Summary() []string {
 	groups := map[step]Operations{}
 	for _, o := range sorted {
 		s := step{o.commonDescription(), o.Node == ""}
+		if perNode(o) {
+			s.text = o.String()
+		}
 		if groups[s] == nil {
 			order = append(order, s)
 		}

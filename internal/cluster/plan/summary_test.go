@@ -35,6 +35,18 @@ func TestSummary(t *testing.T) {
 	}
 }
 
+func TestPoliciesSeeEachDestructiveStep(t *testing.T) {
+	ops := Operations{StartsEngine("a"), StartsEngine("b"), Leaves("d", false), Leaves("e", false)}
+	want := []string{
+		"node d: leave the cluster, and delete the disks (cannot be undone)",
+		"node e: leave the cluster, and delete the disks (cannot be undone)",
+		"nodes a, b: start engine",
+	}
+	if diff := cmp.Diff(want, ops.ForPolicies()); diff != "" {
+		t.Error(diff)
+	}
+}
+
 func TestOnlyDestructiveStepsWarn(t *testing.T) {
 	three := clustertest.ThreeNodes()
 	cloud := onSSDs("abc", "")

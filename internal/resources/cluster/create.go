@@ -95,7 +95,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	resp.Diagnostics.Append(observation{effective: map[string]effectiveNode{}, ready: []string{}}.set(ctx, &m)...)
 	m.Endpoints, m.CACertificate = types.MapValueMust(types.StringType, nil), types.StringNull()
 	if m.PlannedOperations.IsUnknown() {
-		m.PlannedOperations = listOf(ctx, w.Plan.Summary(), &resp.Diagnostics)
+		m.PlannedOperations = listOf(ctx, w.Plan.ForPolicies(), &resp.Diagnostics)
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 	setIdentity(ctx, resp.Identity, w.Want.Location, &resp.Diagnostics)

@@ -133,7 +133,7 @@ func planUnconfigured(ctx context.Context, m, was *model.Cluster, resp *resource
 	m.ReadyNodes, m.Pending, m.PlannedOperations = types.ListUnknown(types.StringType), types.ListUnknown(types.StringType), types.ListUnknown(types.StringType)
 	if want, known := m.Desired(ctx, ds); known {
 		ops := plan.Reinstalls(want)
-		m.Location, m.PlannedOperations = m.ServerLocation(ctx, was.Location, ds), listOf(ctx, ops.Summary(), ds)
+		m.Location, m.PlannedOperations = m.ServerLocation(ctx, was.Location, ds), listOf(ctx, ops.ForPolicies(), ds)
 		warn(ops.Warnings(want), ds)
 		store(ctx, resp.Private, approvedKey, ops, ds)
 	}

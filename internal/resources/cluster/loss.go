@@ -107,7 +107,7 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, c chang
 		}
 		r.checkPin(ctx, want, existingOf(ctx, was, resp.Private, ds), tolerance(old, want), ds)
 		if placed, ok := r.withZones(ctx, m.ID.ValueString(), want); ok {
-			m.PlannedOperations = listOf(ctx, plan.ForNew(placed).Summary(), ds)
+			m.PlannedOperations = listOf(ctx, plan.ForNew(placed).ForPolicies(), ds)
 		}
 		warn(loss.notices(want), ds)
 	}
@@ -219,7 +219,7 @@ func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model.Cluster, 
 	m.Endpoints = types.MapValueMust(types.StringType, nil)
 	ds.Append(v.set(ctx, m)...)
 	if m.PlannedOperations.IsUnknown() {
-		m.PlannedOperations = listOf(ctx, w.Plan.Summary(), ds)
+		m.PlannedOperations = listOf(ctx, w.Plan.ForPolicies(), ds)
 	}
 	ownership{OwnerID: mine.OwnerID}.save(ctx, resp.Private, ds)
 	ds.Append(resp.State.Set(ctx, m)...)

@@ -155,7 +155,7 @@ func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Clust
 		}
 		m.Effective = withOutcomes(ctx, m, c.Want, result.Operations, ds)
 		planCA(ctx, m, was, c.Old, req.Private, ds)
-		m.PlannedOperations = listOf(ctx, result.Operations.Summary(), ds)
+		m.PlannedOperations = listOf(ctx, result.Operations.ForPolicies(), ds)
 		hideUncertain(ctx, m, was, c.Update, ds)
 		if result.Unplaced {
 			m.PlannedOperations = types.ListUnknown(types.StringType)

@@ -49,7 +49,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	}
 	steps := func(want spec.Cluster) { // the steps stay unknown until every node has a zone
 		if len(want.Unplaced()) == 0 {
-			resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("planned_operations"), plan.ForNew(want).Summary())...)
+			resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("planned_operations"), plan.ForNew(want).ForPolicies())...)
 		}
 	}
 	steps(want)

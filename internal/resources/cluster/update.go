@@ -50,7 +50,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	w.Plan, _ = load[plan.Operations](ctx, req.Private, approvedKey, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.Private.SetKey(ctx, approvedKey, nil)...)
 	if m.PlannedOperations.IsUnknown() { // the zones of new nodes were unknown
-		m.PlannedOperations = listOf(ctx, w.Plan.Summary(), &resp.Diagnostics)
+		m.PlannedOperations = listOf(ctx, w.Plan.ForPolicies(), &resp.Diagnostics)
 	}
 	old, oldKnown := was.Desired(ctx, &resp.Diagnostics)
 	if mine.Unconfigured {

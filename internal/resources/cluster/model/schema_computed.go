@@ -39,7 +39,7 @@ func computedAttributes() map[string]schema.Attribute {
 		},
 		"planned_operations": schema.ListAttribute{
 			ElementType: types.StringType, Computed: true,
-			MarkdownDescription: "A summary of the planned apply, including cloud steps, upgrades and restarts. Each step has one line with its nodes, and the worst is first: `nodes d, e: join the cluster, copy its data, and vote`. Irreversible steps end with `(cannot be undone)`. " +
+			MarkdownDescription: "A summary of the planned apply, including cloud steps, upgrades and restarts. Each step has one line with its nodes, and the worst is first: `nodes d, e: join the cluster, copy its data, and vote`. Irreversible steps end with `(cannot be undone)`. They and the deletions of machines have a line per node. " +
 				"The apply stops a server only for a step in this list. Engines restart one at a time, the leader last. The next refresh empties the list. A policy can read it from `terraform show -json`.",
 		},
 		"effective": schema.MapNestedAttribute{
