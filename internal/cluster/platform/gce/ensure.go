@@ -60,7 +60,7 @@ func (p *Platform) plan(ctx context.Context, c platform.Cluster, choose func(mod
 	var before *model.Observed // state before the first change, for a rollback
 	*have, err = p.converge(ctx, c.ID, func(have model.Observed) (model.Plan, error) {
 		all, err := model.PlanFor(want, have)
-		if len(all.Narrow) > 0 {
+		if len(all.Narrow)+len(want.Lagging(have)) > 0 {
 			p.wide.Store(true)
 		}
 		skipped := func(t model.Task) bool { return c.Skips(t.Node) }

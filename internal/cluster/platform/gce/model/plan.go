@@ -49,7 +49,7 @@ func PlanFor(want Wanted, have Observed) (Plan, error) {
 	if want.KeepsRules {
 		want.Firewalls = have.Firewalls
 	} else {
-		widen, narrow = planRules(want.Firewalls, have)
+		widen, narrow = planRules(want.Firewalls, have, want.Lagging(have))
 	}
 	if len(widen.Stages) > 0 {
 		p.Parallel = append(p.Parallel, widen)

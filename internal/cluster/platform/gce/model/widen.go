@@ -12,8 +12,9 @@ import (
 // and the machines' network tags, so that they serve both changed and unchanged machines, and narrows them as its last step.
 // Both steps follow from the observed resources, so an interrupted apply resumes.
 
-// planRules plans the changes to the firewall rules before and after a rollout.
-func planRules(want []Firewall, have Observed) (before, after Task) {
+// planRules plans the changes to the firewall rules before and after a rollout. The rules keep covering the machines that
+// lag, which the rollout does not change.
+func planRules(want []Firewall, have Observed, lagging []Instance) (before, after Task) {
 	var wide []Firewall
 	for _, w := range want {
 		now := ruleNamed(have.Firewalls, w.Name)
@@ -24,7 +25,23 @@ func planRules(want []Firewall, have Observed) (before, after Task) {
 			wide = append(wide, f.retiring(wide))
 		}
 	}
-	return planFirewall(wide, have.Firewalls), planFirewall(want, wide)
+	final := slices.Clone(want)
+	for k, f := range final {
+		if !f.covers(lagging) {
+			final[k] = f.covering(ruleNamed(wide, f.Name), have.Instances)
+		}
+	}
+	return planFirewall(wide, have.Firewalls), planFirewall(final, wide)
+}
+
+// Lagging returns the machines of client nodes that w neither lists nor covers with its rules. They are about to leave, or
+// belong to a pool, which changes only after the apply of its cluster has succeeded.
+func (w Wanted) Lagging(have Observed) []Instance {
+	return slices.DeleteFunc(have.Of(w.ID).Instances, func(i Instance) bool {
+		listed := slices.ContainsFunc(w.Nodes, func(n WantedNode) bool { return n.Name == i.Node() })
+		missed := slices.ContainsFunc(w.Firewalls, func(f Firewall) bool { return !f.covers([]Instance{i}) })
+		return listed || !missed || i.Labels[LabelStores] != "0"
+	})
 }
 
 // Narrowing returns the last changes of an apply. If a machine could not be changed or observed, the rules keep covering
