@@ -37,7 +37,7 @@ var notCompared = map[string]string{
 	"Address.purpose":      "immutable; a machine can use no address with another purpose",
 }
 
-// TestEveryFieldIsCompared changes each field that a request sets, one at a time, and expects a plan or a refusal.
+// TestEveryFieldIsCompared changes each field that a request sets, one at a time, and expects a plan, a refusal or a warning.
 func TestEveryFieldIsCompared(t *testing.T) {
 	skipped := map[string]bool{}
 	for _, variant := range []func(*model.Config){
@@ -61,7 +61,7 @@ func TestEveryFieldIsCompared(t *testing.T) {
 				have := modeltest.Applied(cfg, cl)
 				read(&have, row)
 				p, err := model.PlanFor(want, have)
-				return err != nil || !p.Empty()
+				return err != nil || !p.Empty() || len(want.TypeNotices(have)) > 0
 			}
 			if differs(row) {
 				t.Fatalf("the unchanged resource differs: %v", row)
