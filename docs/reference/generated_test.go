@@ -23,6 +23,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 var update = flag.Bool("update", false, "write the generated parts of the pages")
@@ -40,6 +41,7 @@ func TestGenerated(t *testing.T) {
 		{"settings.md", "settings", settings},
 		{"metrics.md", "metrics", metrics},
 		{"consul-api.md", "endpoints", consulEndpoints},
+		{"consul-profile.md", "traits", traits},
 	} {
 		t.Run(part.name, func(t *testing.T) {
 			page := read(t, part.page)
@@ -122,6 +124,15 @@ func metrics(*testing.T) string {
 			histogram = ", histogram"
 		}
 		fmt.Fprintf(&b, "| `%s%s` | %s%s | %s |\n", m.Name, labels, m.Type, histogram, m.Help)
+	}
+	return b.String()
+}
+
+func traits(*testing.T) string {
+	var b strings.Builder
+	b.WriteString("| subject | as `holdfast` | as `consul` |\n|---|---|---|\n")
+	for _, row := range profile.Table {
+		fmt.Fprintf(&b, "| %s | %s | %s |\n", row.Subject, row.Holdfast, row.Consul)
 	}
 	return b.String()
 }

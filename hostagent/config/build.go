@@ -130,7 +130,7 @@ func (f *File) serverIdentity(c *Config) error {
 		c.DerivedID = true
 	}
 	c.NodeID = cmp.Or(f.NodeID, NodeID(c.Cluster.ID, c.Node))
-	if f.secured() || f.allowsPlaintext() {
+	if f.secured() || f.mayExpose("bind_addr") {
 		return f.withConfigKeys(c.ValidateSecured())
 	}
 	return f.withConfigKeys(c.Validate())

@@ -93,13 +93,13 @@ func (f *File) relaxForDevelopment(c *Config) {
 }
 
 // needsNetwork reports whether the node expects nodes on other machines. Consul binds all addresses by default. Doing
-// that in every case would force a single node without certificates to set allow_plaintext.
+// that in every case would expose a single node without certificates.
 func (f *File) needsNetwork() bool {
 	if f.AdvertiseAddr != "" {
 		return true
 	}
 	if len(f.RetryJoin) == 0 {
-		return f.secured() || f.BootstrapExpect > 1 || f.allowsPlaintext() && !f.enablesACLs()
+		return f.secured() || f.BootstrapExpect > 1 || f.allowsPlaintext() && !f.enablesACLs() || f.servesEveryone()
 	}
 	return slices.ContainsFunc(f.RetryJoin, func(entry string) bool {
 		if host, _, err := net.SplitHostPort(entry); err == nil {

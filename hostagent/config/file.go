@@ -34,6 +34,8 @@ type File struct {
 	AltDomain string             `json:"alt_domain,omitempty"`
 	Recursors []string           `json:"recursors,omitempty"`
 	DNSConfig agentapi.DNSConfig `json:"dns_config,omitzero"`
+	// AcceptExposure is that of the Input.
+	AcceptExposure bool `json:"-"`
 	// AllowPlaintext allows listeners without TLS on addresses other than loopback.
 	AllowPlaintext *bool       `json:"allow_plaintext,omitempty"`
 	UnixSockets    UnixSockets `json:"unix_sockets,omitzero"`

@@ -65,13 +65,18 @@ type hostList struct {
 
 // clientHosts returns the hosts in a key of the addresses block, or else those in client_addr, or else the bind address.
 func (f *File) clientHosts(c *Config, key, own string) hostList {
+	if l := f.namedHosts(key, own); len(l.hosts) > 0 {
+		return l
+	}
+	return hostList{"bind_addr", []string{c.BindAddress}}
+}
+
+// namedHosts is clientHosts without the bind address.
+func (f *File) namedHosts(key, own string) hostList {
 	if hosts := strings.Fields(own); len(hosts) > 0 {
 		return hostList{key, hosts}
 	}
-	if hosts := strings.Fields(f.ClientAddr); len(hosts) > 0 {
-		return hostList{"client_addr", hosts}
-	}
-	return hostList{"bind_addr", []string{c.BindAddress}}
+	return hostList{"client_addr", strings.Fields(f.ClientAddr)}
 }
 
 // plainHosts is clientHosts for a protocol without TLS. It stays on loopback where the address is meant for TLS.
@@ -121,7 +126,7 @@ func (l hostList) public() string {
 }
 
 // listeners fills in all addresses that the engine listens on. An address that other machines can reach requires TLS or
-// allow_plaintext.
+// the permission of mayExpose.
 func (f *File) listeners(c *Config) error {
 	c.Listeners.Plaintext = f.allowsPlaintext()
 	if f.secured() {
@@ -156,7 +161,7 @@ func (f *File) serverPort(c *Config) error {
 		return refuse("advertise_addr", host, "the other servers cannot connect to it", "Specify the address at which they can reach this server.")
 	}
 	if c.TLS == nil && !loopback(c.BindAddress) {
-		c.Warnings = append(c.Warnings, "allow_plaintext: the server port at "+c.BindAddress+" has no TLS: anyone who can reach it can join, read and write, regardless of ACLs")
+		f.expose(c, Exposure{"the server port at " + c.BindAddress, "anyone who can reach it can join, read and write, regardless of ACLs"})
 	}
 	switch port := f.Ports.SerfLAN; {
 	case port > 65535:
@@ -180,7 +185,7 @@ func (f *File) http(c *Config) (err error) {
 	switch {
 	case host == "":
 		return nil
-	case !f.allowsPlaintext():
+	case !f.mayExpose(l.key):
 		return refusePlaintext(l.key, host, "not a loopback address, and plain HTTP is not encrypted",
 			"Use an address in 127.0.0.0/8; or serve HTTPS, with certificates and ports.http = -1; or "+optIn)
 	case len(c.HTTPHosts) == 0:
@@ -190,7 +195,7 @@ func (f *File) http(c *Config) (err error) {
 	if !f.denies() {
 		risk = "without default-deny ACLs, anyone who can reach it can read and write everything"
 	}
-	c.Warnings = append(c.Warnings, "allow_plaintext: HTTP at "+host+" has no TLS: "+risk)
+	f.expose(c, Exposure{"HTTP at " + host, risk})
 	return nil
 }
 
@@ -212,6 +217,12 @@ func (f *File) dns(c *Config) (err error) {
 		if len(f.Recursors) > 0 {
 			c.Warnings = append(c.Warnings, "allow_plaintext: DNS at "+host+" forwards queries to recursors for anyone who can reach it")
 		}
+	case f.mayExpose(l.key):
+		risk := "anyone who can reach it can look up nodes and services"
+		if len(f.Recursors) > 0 {
+			risk += ", and query the recursors"
+		}
+		f.expose(c, Exposure{"DNS at " + host, risk})
 	case l.key == "addresses.dns" && !f.likeConsul(): // earlier releases started with this
 		c.Warnings = append(c.Warnings, "addresses.dns = "+host+" is not a loopback address, so DNS is served on 127.0.0.1: "+optIn)
 		c.ignore("it is not a loopback address, and allow_plaintext is not set", l.key)

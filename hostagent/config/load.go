@@ -56,6 +56,8 @@ type places struct {
 type Input struct {
 	Defaults    Defaults
 	Files, Dirs []string
+	// AcceptExposure accepts the listeners without TLS that the configuration calls for, unless allow_plaintext is false.
+	AcceptExposure bool
 	// AnyExtension reads all files of Dirs, not only *.hcl and *.json.
 	AnyExtension bool
 	// Fragments are texts of HCL or JSON.
@@ -104,6 +106,7 @@ func (in Input) Load() (*Source, error) {
 // load reads and merges all sources, without the dropped keys and with the stand-ins of the assumed ones.
 func (in Input) load(dropped []Key, assumed []string) *Source {
 	s := &Source{File: in.Defaults.file(), dropped: dropped, getenv: in.Getenv}
+	s.File.AcceptExposure = in.AcceptExposure
 	if s.getenv == nil {
 		s.getenv = os.Getenv
 	}

@@ -109,7 +109,7 @@ func (f *File) acl(c *Config) {
 		c.ignore("acl.enabled is not true", "acl.default_policy", "acl.down_policy", "acl.tokens", "acl.enable_token_persistence", "acl.enable_key_list_policy")
 		return
 	}
-	if c.TLS == nil && !loopback(c.BindAddress) {
+	if c.TLS == nil && !loopback(c.BindAddress) && !f.acceptsOpenServerPort() {
 		c.unenforced("acl", "the server port trusts every caller, because it has no TLS", addCertificates+"; or set bind_addr to a loopback address")
 	}
 	c.Access.ACLs, c.Access.Deny, c.Access.DenyWhenDown, c.Access.Tokens = true, a.DefaultPolicy == "deny", a.DownPolicy == "deny", a.Tokens

@@ -28,6 +28,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // Env is the environment in which a command runs.
@@ -36,7 +37,7 @@ type Env struct {
 	Stdout, Stderr io.Writer
 	Getenv         func(string) string
 	Version        string
-	// Name is the name under which the program was invoked. If it is "consul", Consul's environment variables apply.
+	// Name is the name under which the program was invoked. It selects the profile.
 	Name string
 }
 
@@ -48,13 +49,18 @@ func Run(ctx context.Context, args []string, env Env) int {
 	if env.Name == entrypoint.Name {
 		return runEntrypoint(ctx, args, env)
 	}
-	args = entrypoint.WithLocalConfig(entrypoint.Line{Program: env.Name, Args: args}, env.Getenv)
+	selected, args, err := profile.Select(env.Name, args)
+	if err != nil {
+		(&command.Env{Stderr: env.Stderr}).PrintError(problem.Of(err))
+		return command.ExitFailed
+	}
+	args = entrypoint.WithLocalConfig(selected, args, env.Getenv)
 	all := commands()
-	if env.Name == command.ConsulName {
+	if selected.Has(profile.AgentIsEngine) {
 		all["agent"] = daemon.ConsulAgent()
 	}
 	return all.Run(ctx, args, command.Env{
-		Stdin: env.Stdin, Stdout: env.Stdout, Stderr: env.Stderr, Getenv: env.Getenv, Version: env.Version, Name: env.Name,
+		Stdin: env.Stdin, Stdout: env.Stdout, Stderr: env.Stderr, Getenv: env.Getenv, Version: env.Version, Profile: selected,
 	})
 }
 
@@ -64,7 +70,7 @@ func runEntrypoint(ctx context.Context, args []string, env Env) int {
 	if err == nil {
 		err = entrypoint.Mark()
 	}
-	if err == nil && line.Program == command.ConsulName {
+	if err == nil && line.Program == profile.ConsulName {
 		env.Name = line.Program
 		return Run(ctx, line.Args, env)
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // ApprovalFlag skips the confirmation of every command that has one.
@@ -74,7 +75,7 @@ func (a *Approval) Prompts() bool {
 // imitatesConsul reports whether the command neither prompts nor describes its effects. Scripts for Consul cannot pass
 // -auto-approve.
 func (a *Approval) imitatesConsul() bool {
-	return a.env.Name == ConsulName && a.unattended == ProceedUnattended && !a.insists
+	return a.env.Profile.Has(profile.NoPrompts) && a.unattended == ProceedUnattended && !a.insists
 }
 
 // A Question describes what a command is about to do.

@@ -14,6 +14,8 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // Command is one command, or a group of subcommands if Define is nil.
@@ -54,7 +56,7 @@ func NewSet(groups ...Set) Set {
 // Run runs one command line and returns its exit code.
 func (s Set) Run(ctx context.Context, args []string, env Env) int {
 	env.commands = s
-	if env.Name == ConsulName {
+	if env.Profile.Has(profile.ConsulVariables) {
 		env.useConsulVariables()
 	}
 	out := &output{Writer: env.Stdout}

@@ -13,12 +13,9 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
-
-// ConsulName is the name under which the binary reads the environment variables of Consul's client. With a symbolic
-// link of this name, scripts that call consul keep working.
-const ConsulName = "consul"
 
 // consulVariables maps Holdfast's environment variables to their equivalents in Consul's client.
 var consulVariables = map[string]string{
@@ -54,7 +51,7 @@ func (env *Env) useConsulVariables() {
 type consulToken struct{ token, tokenFile string }
 
 func (c *consulToken) define(env *Env, flags *flag.FlagSet) {
-	if env.Name != ConsulName {
+	if !env.Profile.Has(profile.ConsulFlags) {
 		flags.StringVar(&c.tokenFile, "token-file", "", "`file` with the ACL token. HOLDFAST_HTTP_TOKEN_FILE, or the token\nitself in HOLDFAST_HTTP_TOKEN")
 		return
 	}
@@ -65,7 +62,7 @@ func (c *consulToken) define(env *Env, flags *flag.FlagSet) {
 // header returns the authentication headers for every request. Consul's environment variables are read only when the
 // binary runs as consul. The result may be nil if no token is set.
 func (c *consulToken) header(env *Env) (http.Header, error) {
-	if env.Name != ConsulName {
+	if !env.Profile.Has(profile.ConsulVariables) {
 		token, err := readToken("", cmp.Or(c.tokenFile, env.Getenv("HOLDFAST_HTTP_TOKEN_FILE")), env.Getenv("HOLDFAST_HTTP_TOKEN"))
 		if token == "" || err != nil {
 			return nil, err
@@ -100,7 +97,7 @@ func (c *consulToken) header(env *Env) (http.Header, error) {
 
 // consulFormat adds -format to a command that has -json, if the binary runs as consul.
 func consulFormat(env *Env, flags *flag.FlagSet) {
-	if env.Name != ConsulName || flags.Lookup("json") == nil || flags.Lookup("format") != nil {
+	if !env.Profile.Has(profile.ConsulFlags) || flags.Lookup("json") == nil || flags.Lookup("format") != nil {
 		return
 	}
 	formatFlag(flags)

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -22,8 +23,7 @@ type Env struct {
 	Stdout, Stderr io.Writer
 	Getenv         func(string) string
 	Version        string
-	// Name is the name under which the binary was invoked. If it is "consul", Consul's environment variables apply.
-	Name string
+	Profile        profile.Profile
 
 	// FlushLogs may be set by a command that logs asynchronously. It is called after the error is printed.
 	FlushLogs func()

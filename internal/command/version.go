@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	buildinfo "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 var versionCommand = Command{
@@ -25,7 +26,7 @@ first prints the release of Consul whose API it implements.
 		asJSON := flags.Bool("json", false, "print JSON")
 		formatFlag(flags)
 		return WithoutArgs(func(context.Context) error {
-			if env.Name == ConsulName { // scripts compare the version with Consul's releases
+			if env.Profile.Has(profile.ConsulVersion) { // scripts compare the version with Consul's releases
 				return printConsulVersion(env, *asJSON)
 			}
 			if *asJSON {

@@ -30,7 +30,8 @@ unless server is true, DNS on port 8600, HTTPS disabled, and joining at port 830
   consul agent -dev
   consul agent -config-dir /etc/consul.d
 
-Listeners without TLS stay on loopback unless allow_plaintext is true, which is the default with
--dev. consul validate lists the keys that have no effect.
+Listeners stay on loopback unless the configuration names other addresses or machines. The log and
+the status report those that have no TLS, and allow_plaintext = false refuses them.
+consul validate lists the keys that have no effect.
 
 ` + systemsHelp

@@ -27,6 +27,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/memlimit"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/watcher"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 var engineCommand = command.Command{
@@ -299,6 +300,9 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 		return errors.Join(err, stopNode())
 	}
 	notifyReady(env, log)
+	if env.Profile.Has(profile.AnnouncesStart) {
+		log.Info("Consul agent running!", "implementation", "holdfast")
+	}
 	takeOver := func(next nextConfig) error {
 		if certs != nil {
 			defer certs.Wake()

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // A loader builds an engine's configuration from files, flags and the environment.
@@ -30,6 +31,7 @@ type loader struct {
 
 func newLoader(env *command.Env, flags *flag.FlagSet, defaults config.Defaults) *loader {
 	l := &loader{env: env, input: config.Input{Defaults: defaults, Getenv: env.Getenv}}
+	l.input.AcceptExposure = defaults == config.ConsulDefaults && env.Profile.Has(profile.AcceptsExposure)
 	flags.Var((*command.Strings)(&l.input.Files), "config-file", "configuration `file`; may be repeated")
 	flags.Var((*command.Strings)(&l.input.Dirs), "config-dir", "`directory` from which to read every *.hcl and *.json; may be repeated")
 	flags.Var((*command.Strings)(&l.input.Fragments), "hcl", "configuration `text`, which overrides files; may be repeated")

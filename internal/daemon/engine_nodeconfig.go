@@ -37,7 +37,7 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 	}
 	n.Timing.SnapshotThreshold, n.Timing.SnapshotInterval, n.Timing.TrailingLogs = c.Snapshots.Threshold, c.Snapshots.Interval, c.Snapshots.Trailing
 	n.RetryWindow, n.Times = c.Times.Hold, httpapi.Times{SessionTTLMin: c.Times.SessionTTLMin, Wait: c.Times.Wait, MaxWait: c.Times.MaxWait}
-	n.Restrictions, n.ConfigProblems = restrictionsOf(c), unenforcedKeys(c)
+	n.Restrictions, n.ConfigProblems = restrictionsOf(c), append(unenforcedKeys(c), exposures(c)...)
 	n.TTLChecksOnly = c.Limits.ServerChecks == "ttl"
 	n.LeaderPlacement, n.Options = c.LeaderPlacement, c.Options
 	n.LoadBalancer = node.LoadBalancer{Address: c.LoadBalancer.Address, HealthPort: c.LoadBalancer.HealthPort}
@@ -198,6 +198,17 @@ func unenforcedKeys(c *config.Config) (all []api.Problem) {
 	for _, u := range c.Misspelled {
 		all = append(all, api.Problem{
 			Kind: string(health.Unenforced), What: "the setting " + u.Key + " is not enforced", Why: u.Why, Next: u.Next + ", and restart the engine",
+		})
+	}
+	return all
+}
+
+// exposures describes the listeners without TLS that were accepted without allow_plaintext.
+func exposures(c *config.Config) (all []api.Problem) {
+	for _, e := range c.Exposed {
+		all = append(all, api.Problem{
+			Kind: string(health.Plaintext), What: e.Listener + " has no TLS", Why: e.Risk,
+			Next: "Use TLS or a loopback address. If the network is trusted, set allow_plaintext = true to dismiss this notice",
 		})
 	}
 	return all

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 var validateCommand = command.Command{
@@ -43,13 +44,14 @@ It also refuses malformed values that the engine accepts, such as an address wit
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		l := newLoader(env, flags, config.HoldfastDefaults)
 		flags.VisitAll(func(f *flag.Flag) { f.Usage = "" }) // the help of holdfast engine documents these flags
-		asConsul := flags.Bool("consul", env.Name == command.ConsulName, "use the defaults of consul agent")
+		asConsul := flags.Bool("consul", env.Profile.Has(profile.AgentIsEngine), "use the defaults of consul agent")
 		asJSON := flags.Bool("json", false, "print JSON")
 		onlyChanges := flags.Bool("changes", false, "print only the changes that the configuration needs, as HCL")
 		quiet := flags.Bool("quiet", false, "print nothing if the configuration is valid")
 		return func(_ context.Context, paths []string) error {
 			if *asConsul {
 				l.input.Defaults = config.ConsulDefaults
+				l.input.AcceptExposure = profile.Consul.Has(profile.AcceptsExposure)
 			}
 			if l.dev {
 				l.devDir = filepath.Join(os.TempDir(), "holdfast-dev")

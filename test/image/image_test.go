@@ -78,7 +78,7 @@ func TestCommands(t *testing.T) {
 		}
 	}
 	refused(t, "It has no shell", once("--network=none", image, "sh")...)
-	refused(t, "-allow-plaintext", once("--network=none", image, "agent", "-server", "-bootstrap", "-client=0.0.0.0")...)
+	refused(t, "-allow-plaintext", once("--network=none", image, "agent", "-server", "-bootstrap", "-client=0.0.0.0", "-allow-plaintext=false")...)
 }
 
 // The variables configure a server and a client node. The server keeps its data in a new container with a new host name.
@@ -94,7 +94,7 @@ func TestVariables(t *testing.T) {
 	}
 	server := startServer()
 	address := inspect(t, server, ".NetworkSettings.IPAddress")
-	client := start(t, append(common, image, "agent", "-allow-plaintext", "-retry-join="+address)...)
+	client := start(t, append(common, image, "agent", "-retry-join="+address)...)
 	await(t, "Success", consul(client, "kv", "put", "k", "v")...)
 	await(t, "from-file", consul(client, "catalog", "datacenters")...)
 

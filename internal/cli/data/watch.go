@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/watcher"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 var watchCommand = command.Command{
@@ -63,7 +64,7 @@ events. The watch continues through elections and while no node responds.
 			if err := o.check(given); err != nil {
 				return err
 			}
-			o.once = o.once || env.Name == command.ConsulName && len(args) == 0
+			o.once = o.once || env.Profile.Has(profile.WatchOnce) && len(args) == 0
 			return o.run(ctx, args)
 		}
 	},

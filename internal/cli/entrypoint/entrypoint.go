@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // Name is the name of the link through which the image starts the binary. It is that of the script in Consul's image, so that
@@ -30,26 +31,26 @@ type Line struct {
 	Args    []string
 }
 
-func (l Line) startsNode() bool {
-	if len(l.Args) == 0 {
+func startsNode(p profile.Profile, args []string) bool {
+	if len(args) == 0 {
 		return false
 	}
-	return l.Args[0] == "engine" || l.Args[0] == "agent" && l.Program == command.ConsulName
+	return args[0] == "engine" || args[0] == "agent" && p.Has(profile.AgentIsEngine)
 }
 
 // Translate returns the command line for the arguments of a container. commands are those of the program consul.
 func Translate(args []string, getenv func(string) string, commands command.Set) (Line, error) {
 	if len(args) == 0 {
-		return Line{Program: command.ConsulName}, nil
+		return Line{Program: profile.ConsulName}, nil
 	}
 	first, rest := args[0], args[1:]
 	_, known := commands[first]
 	switch {
 	case first == "agent":
 		flags, err := agentFlags(getenv, isDev(rest))
-		return Line{command.ConsulName, slices.Concat(args[:1], flags, rest)}, err
+		return Line{profile.ConsulName, slices.Concat(args[:1], flags, rest)}, err
 	case known, first == "help", strings.HasPrefix(first, "-"):
-		return Line{command.ConsulName, args}, nil
+		return Line{profile.ConsulName, args}, nil
 	}
 	return Line{first, rest}, nil
 }
@@ -89,15 +90,15 @@ func Mark() error { return os.Setenv(Marker, "1") }
 
 // WithLocalConfig adds CONSUL_LOCAL_CONFIG to a command line that starts a node below the entry point, also through a script.
 // The variable may enable ACLs. Elsewhere it is not added, because Consul's own entry point has saved it as a file.
-func WithLocalConfig(line Line, getenv func(string) string) []string {
-	if !line.startsNode() {
-		return line.Args
+func WithLocalConfig(p profile.Profile, args []string, getenv func(string) string) []string {
+	if !startsNode(p, args) {
+		return args
 	}
 	text := getenv("CONSUL_LOCAL_CONFIG")
 	if text == "" || getenv(Marker) == "" {
-		return line.Args
+		return args
 	}
-	return slices.Concat(line.Args[:1], []string{"-hcl=" + text}, line.Args[1:])
+	return slices.Concat(args[:1], []string{"-hcl=" + text}, args[1:])
 }
 
 func isDev(args []string) (dev bool) {

@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 func TestTranslate(t *testing.T) {
@@ -51,7 +52,8 @@ func TestTranslate(t *testing.T) {
 			}
 			continue
 		}
-		got := strings.Join(append([]string{line.Program}, WithLocalConfig(line, getenv)...), " ")
+		selected, args, _ := profile.Select(line.Program, line.Args) // no line has -profile
+		got := strings.Join(append([]string{line.Program}, WithLocalConfig(selected, args, getenv)...), " ")
 		if err != nil || got != tc.want {
 			t.Errorf("%q with %v:\n got %s, %v\nwant %s", tc.args, tc.env, got, err, tc.want)
 		}
@@ -61,8 +63,8 @@ func TestTranslate(t *testing.T) {
 func TestLocalConfigAppliesOnlyBelowTheEntryPoint(t *testing.T) {
 	t.Setenv("CONSUL_LOCAL_CONFIG", "{}")
 	t.Setenv(Marker, "")
-	agent := Line{Program: command.ConsulName, Args: []string{"agent"}}
-	if got := WithLocalConfig(agent, os.Getenv); len(got) != 1 {
+	agent := []string{"agent"}
+	if got := WithLocalConfig(profile.Consul, agent, os.Getenv); len(got) != 1 {
 		t.Errorf("without the entry point: got %q", got)
 	}
 	if err := Mark(); err != nil {
@@ -72,7 +74,7 @@ func TestLocalConfigAppliesOnlyBelowTheEntryPoint(t *testing.T) {
 	if err := script.Exec(); !strings.Contains(err.Error(), "neither a command nor a program") {
 		t.Errorf("the error is %v", err)
 	}
-	if got := strings.Join(WithLocalConfig(agent, os.Getenv), " "); got != "agent -hcl={}" {
+	if got := strings.Join(WithLocalConfig(profile.Consul, agent, os.Getenv), " "); got != "agent -hcl={}" {
 		t.Errorf("below a script: got %q", got)
 	}
 }
