@@ -42,6 +42,7 @@ func TestGenerated(t *testing.T) {
 		{"metrics.md", "metrics", metrics},
 		{"consul-api.md", "endpoints", consulEndpoints},
 		{"consul-profile.md", "traits", traits},
+		{"consul-profile.md", "deviations", deviations},
 	} {
 		t.Run(part.name, func(t *testing.T) {
 			page := read(t, part.page)
@@ -133,6 +134,15 @@ func traits(*testing.T) string {
 	b.WriteString("| subject | as `holdfast` | as `consul` |\n|---|---|---|\n")
 	for _, row := range profile.Table {
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", row.Subject, row.Holdfast, row.Consul)
+	}
+	return b.String()
+}
+
+func deviations(*testing.T) string {
+	var b strings.Builder
+	b.WriteString("| difference | reason |\n|---|---|\n")
+	for _, d := range profile.Deviations {
+		fmt.Fprintf(&b, "| %s | %s |\n", d.What, d.Why)
 	}
 	return b.String()
 }

@@ -55,3 +55,13 @@ func (f *File) whyUnknown(key, value string) string {
 	}
 	return cmp.Or(r.unsupported, notKnown)
 }
+
+// RefuseUnknown refuses the keys that neither Holdfast nor Consul has.
+func (r *Report) RefuseUnknown() {
+	for i := range r.Keys {
+		if k := &r.Keys[i]; k.Verdict == Ignored && strings.HasPrefix(k.Reason, notKnown) {
+			k.Verdict = Refused
+			r.Valid = false
+		}
+	}
+}

@@ -13,6 +13,7 @@ package cli
 import (
 	"context"
 	"io"
+	"maps"
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/acl"
@@ -59,6 +60,9 @@ func Run(ctx context.Context, args []string, env Env) int {
 	if selected.Has(profile.AgentIsEngine) {
 		all["agent"] = daemon.ConsulAgent()
 	}
+	if selected.Has(profile.ConsulCommands) {
+		maps.Copy(all, consulCommands())
+	}
 	return all.Run(ctx, args, command.Env{
 		Stdin: env.Stdin, Stdout: env.Stdout, Stderr: env.Stderr, Getenv: env.Getenv, Version: env.Version, Profile: selected,
 	})
@@ -66,7 +70,7 @@ func Run(ctx context.Context, args []string, env Env) int {
 
 // runEntrypoint runs the arguments of a container.
 func runEntrypoint(ctx context.Context, args []string, env Env) int {
-	line, err := entrypoint.Translate(args, env.Getenv, commands())
+	line, err := entrypoint.Translate(args, env.Getenv, command.NewSet(commands(), consulCommands()))
 	if err == nil {
 		err = entrypoint.Mark()
 	}
@@ -94,4 +98,20 @@ func commands() command.Set {
 		operator.Commands(),
 		snapshot.Commands(),
 	)
+}
+
+// consulCommands returns the commands that only Consul's profile has.
+func consulCommands() command.Set {
+	noMesh := command.Unsupported("Holdfast has no service mesh and no configuration entries")
+	noPeering := command.Unsupported("Holdfast has no cluster peering")
+	all := command.Set{
+		"config": noMesh, "connect": noMesh, "intention": noMesh, "resource": noMesh, "troubleshoot": noMesh,
+		"peering": noPeering, "services export": noPeering, "services exported-services": noPeering,
+		"exec":            command.Unsupported("Holdfast has no remote execution"),
+		"operator usage":  command.Unsupported("Holdfast does not count billable instances"),
+		"snapshot decode": command.Unsupported("Holdfast's snapshots have another format"),
+	}
+	maps.Copy(all, certs.ConsulCommands())
+	maps.Copy(all, operator.ConsulCommands())
+	return all
 }

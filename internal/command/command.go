@@ -72,6 +72,8 @@ func (env *Env) run(ctx context.Context, args []string) int {
 	asked := parse(args, all)
 	c, known := all[asked.name]
 	switch {
+	case asked.version && env.Profile.Has(profile.ConsulVersion):
+		return env.report("version", printConsulVersion(env, false))
 	case asked.version:
 		fmt.Fprintln(env.Stdout, versionLine(env.Version))
 		return ExitOK
@@ -83,6 +85,9 @@ func (env *Env) run(ctx context.Context, args []string) int {
 			fmt.Fprintln(env.Stderr, unknownCommandMessage(asked.name, "", all))
 		}
 		fmt.Fprintln(env.Stderr, overview(all))
+		if env.Profile.Has(profile.ConsulExitCodes) {
+			return exitUnknownCommand
+		}
 		return exitUsage
 	case asked.help:
 		fmt.Fprintln(env.Stdout, helpOf(env, asked.name, all))
@@ -112,7 +117,7 @@ func (c Command) run(ctx context.Context, env *Env, asked call) error {
 	flags := flag.NewFlagSet(asked.name, flag.ContinueOnError)
 	flags.SetOutput(io.Discard) // the caller reports errors, and help is printed only on request
 	run := c.Define(env, flags)
-	consulFormat(env, flags)
+	consulFlags(env, flags)
 	args, doubtful, err := c.arguments(flags, asked.args)
 	if errors.Is(err, flag.ErrHelp) { // --h, which only the flag package recognizes
 		fmt.Fprintln(env.Stdout, helpOf(env, asked.name, env.commands))

@@ -95,12 +95,22 @@ func (c *consulToken) header(env *Env) (http.Header, error) {
 	return h, nil
 }
 
-// consulFormat adds -format to a command that has -json, if the binary runs as consul.
-func consulFormat(env *Env, flags *flag.FlagSet) {
-	if !env.Profile.Has(profile.ConsulFlags) || flags.Lookup("json") == nil || flags.Lookup("format") != nil {
+// consulFlags adds the flags that most of Consul's commands have.
+func consulFlags(env *Env, flags *flag.FlagSet) {
+	if !env.Profile.Has(profile.ConsulFlags) {
 		return
 	}
-	formatFlag(flags)
+	if flags.Lookup("json") != nil && flags.Lookup("format") == nil {
+		formatFlag(flags)
+	}
+	if flags.Lookup("token") != nil && flags.Lookup("stale") == nil {
+		flags.Bool("stale", false, "accepted for compatibility with Consul; this command still needs a leader")
+	}
+}
+
+// Unsupported returns a command of Consul that Holdfast lacks. It fails with the reason, whatever its arguments are.
+func Unsupported(why string) Command {
+	return Command{Synopsis: "Not supported", Help: why + ".", unavailable: errors.New("this command of Consul is not supported: " + why)}
 }
 
 // formatFlag defines -format, Consul's flag for selecting JSON output, in terms of -json.

@@ -45,7 +45,7 @@ func (c Command) describe(env *Env, name string) string {
 func (c Command) flags(env *Env, name string) *flag.FlagSet {
 	flags := flag.NewFlagSet(name, flag.ContinueOnError)
 	c.Define(env, flags)
-	consulFormat(env, flags)
+	consulFlags(env, flags)
 	listed := flag.NewFlagSet(name, flag.ContinueOnError)
 	flags.VisitAll(func(f *flag.Flag) {
 		if f.Usage != "" {

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // Exit codes.
@@ -23,6 +24,8 @@ const (
 	// exitConfig is EX_CONFIG from sysexits.h, for an engine whose configuration is invalid. The next start would fail
 	// in the same way, so systemd does not restart the engine.
 	exitConfig = 78
+	// exitUnknownCommand is Consul's.
+	exitUnknownCommand = 127
 )
 
 // ConfigError marks an error as caused by an invalid configuration. It is reported with exit code 78.
@@ -61,6 +64,9 @@ func (env *Env) report(name string, err error) int {
 	}
 	if isUsage(err) {
 		env.PrintError(problem.Error{Why: fmt.Sprintf("holdfast %s: %v", name, err), Next: "See `holdfast " + name + " -help`."})
+		if env.Profile.Has(profile.ConsulExitCodes) {
+			return ExitFailed
+		}
 		return exitUsage
 	}
 	if code, ok := errors.AsType[ExitCode](err); ok {

@@ -65,6 +65,9 @@ It also refuses malformed values that the engine accepts, such as an address wit
 			}
 			report := l.source().Validate(l.check)
 			report.Changes = l.changes()
+			if env.Profile.Has(profile.UnknownKeysInvalid) {
+				report.RefuseUnknown()
+			}
 			var err error
 			switch {
 			case *quiet && report.Valid:
@@ -72,6 +75,9 @@ It also refuses malformed values that the engine accepts, such as an address wit
 				err = command.PrintJSON(env.Stdout, report)
 			case *onlyChanges:
 				printChanges(env, report.Changes)
+			case report.Valid && env.Profile.Has(profile.ConsulOutput):
+				err = printReport(&command.Env{Stdout: env.Stderr, Stderr: env.Stderr}, &report)
+				fmt.Fprintln(env.Stdout, "Configuration is valid!")
 			default:
 				err = printReport(env, &report)
 			}

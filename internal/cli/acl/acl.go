@@ -131,7 +131,7 @@ acl-bootstrap-reset in the first store's directory on the queried node, and retr
 			if *asJSON {
 				return command.PrintJSON(env.Stdout, token)
 			}
-			return printToken(env.Stdout, token)
+			return printObject(env, token, false, printToken)
 		}
 	},
 }
@@ -158,12 +158,13 @@ func textOf(env *command.Env, given string) (string, error) {
 
 // selector holds the flags that select an ACL object by ID or by name.
 type selector struct {
+	env      *command.Env
 	kind     string
 	id, name string
 }
 
-func newSelector(flags *flag.FlagSet, kind string) *selector {
-	w := &selector{kind: kind}
+func newSelector(env *command.Env, flags *flag.FlagSet, kind string) *selector {
+	w := &selector{env: env, kind: kind}
 	flags.StringVar(&w.id, "id", "", "`ID` of the "+w.kind)
 	flags.StringVar(&w.name, "name", "", "`name` of the "+w.kind+", instead of its ID")
 	return w
@@ -204,8 +205,8 @@ type identities struct {
 	nodes    []api.ACLNodeIdentity
 }
 
-func (i *identities) define(flags *flag.FlagSet) {
-	flags.Func("service-identity", "`name` of a service identity, which may register that service and discover others; may be repeated", func(s string) error {
+func (i *identities) define(flags *flag.FlagSet, prefix string) {
+	flags.Func(prefix+"service-identity", "`name` of a service identity, which may register that service and discover others; may be repeated", func(s string) error {
 		name, datacenters, _ := strings.Cut(s, ":")
 		one := api.ACLServiceIdentity{ServiceName: name}
 		if datacenters != "" {
@@ -214,7 +215,7 @@ func (i *identities) define(flags *flag.FlagSet) {
 		i.services = append(i.services, one)
 		return nil
 	})
-	flags.Func("node-identity", "`name` of a node identity, which may register that node, or NAME:DATACENTER; may be repeated", func(s string) error {
+	flags.Func(prefix+"node-identity", "`name` of a node identity, which may register that node, or NAME:DATACENTER; may be repeated", func(s string) error {
 		name, datacenter, _ := strings.Cut(s, ":")
 		i.nodes = append(i.nodes, api.ACLNodeIdentity{NodeName: name, Datacenter: datacenter})
 		return nil

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // A deletion describes the deletion of one ACL object.
@@ -23,6 +24,8 @@ type deletion struct {
 	remove func(context.Context) error
 	// done is printed on success.
 	done string
+	// kind and id name the object in Consul's message.
+	kind, id string
 }
 
 // deleteAction returns the action of a command that deletes the object that lookUp finds.
@@ -39,6 +42,9 @@ func deleteAction(env *command.Env, flags *flag.FlagSet, lookUp func(context.Con
 			change.Apply = func(ctx context.Context) error {
 				if err := d.remove(ctx); err != nil {
 					return err
+				}
+				if env.Profile.Has(profile.ConsulOutput) {
+					d.done = fmt.Sprintf("%s %q deleted successfully", d.kind, d.id)
 				}
 				fmt.Fprintln(env.Stdout, d.done)
 				return nil
@@ -58,6 +64,8 @@ func tokenDeletion(c *api.Client, t api.ACLToken) deletion {
 			return nil, nil
 		},
 		remove: func(ctx context.Context) error { return c.DeleteACLToken(ctx, t.AccessorID) },
+		kind:   "Token",
+		id:     t.AccessorID,
 		done:   "Deleted the token " + t.AccessorID + ".",
 	}
 }
@@ -80,6 +88,8 @@ func policyDeletion(c *api.Client, p api.ACLPolicy) deletion {
 			return []string{fmt.Sprintf("%s and %s lose its permissions.", tokens, command.Count(len(roles), "role"))}, nil
 		},
 		remove: func(ctx context.Context) error { return c.DeleteACLPolicy(ctx, p.ID) },
+		kind:   "Policy",
+		id:     p.ID,
 		done:   "Deleted the policy " + p.Name + ".",
 	}
 }
@@ -95,6 +105,8 @@ func roleDeletion(c *api.Client, r api.ACLRole) deletion {
 			return []string{"It is removed from " + tokens + "."}, nil
 		},
 		remove: func(ctx context.Context) error { return c.DeleteACLRole(ctx, r.ID) },
+		kind:   "Role",
+		id:     r.ID,
 		done:   "Deleted the role " + r.Name + ".",
 	}
 }
@@ -114,6 +126,8 @@ func authMethodDeletion(c *api.Client, name string) deletion {
 			return []string{fmt.Sprintf("%s and %s are deleted with it.", tokens, command.Count(len(rules), "binding rule"))}, nil
 		},
 		remove: func(ctx context.Context) error { return c.DeleteACLAuthMethod(ctx, name) },
+		kind:   "Auth method",
+		id:     name,
 		done:   "Deleted the auth method " + name + ", with its binding rules and tokens.",
 	}
 }
@@ -122,6 +136,8 @@ func bindingRuleDeletion(c *api.Client, r api.ACLBindingRule) deletion {
 	return deletion{
 		object: fmt.Sprintf("the binding rule %s, by which logins with %s get the %s %s", r.ID, r.AuthMethod, r.BindType, r.BindName),
 		remove: func(ctx context.Context) error { return c.DeleteACLBindingRule(ctx, r.ID) },
+		kind:   "Binding rule",
+		id:     r.ID,
 		done:   "Deleted the binding rule " + r.ID + ".",
 	}
 }

@@ -83,7 +83,7 @@ OIDCDiscoveryURL and JWTValidationPubKeys; the HTTP API reference lists all fiel
 		name := flags.String("name", "", "`name` of the auth method")
 		kind := flags.String("type", api.AuthMethodJWT, "`type` of the auth method: jwt or kubernetes")
 		apply := defineMethod(env, flags)
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLAuthMethod, error) {
+		return show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLAuthMethod, error) {
 			m := api.ACLAuthMethod{Name: *name, Type: *kind}
 			if *name == "" {
 				return m, command.Usage("-name is required")
@@ -105,7 +105,7 @@ var authMethodReadCommand = command.Command{
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
 		name := flags.String("name", "", "`name` of the auth method")
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLAuthMethod, error) {
+		return show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLAuthMethod, error) {
 			return read(ctx, "auth method", "name", *name, c.ACLAuthMethod)
 		}, printMethod)
 	},
@@ -122,7 +122,7 @@ tokens stay valid.
 		t := command.NewTarget(env, flags)
 		name := flags.String("name", "", "`name` of the auth method")
 		apply := defineMethod(env, flags)
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLAuthMethod, error) {
+		return show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLAuthMethod, error) {
 			m, err := read(ctx, "auth method", "name", *name, c.ACLAuthMethod)
 			if err != nil {
 				return m, err
@@ -159,7 +159,7 @@ var authMethodListCommand = command.Command{
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
 		list := func(ctx context.Context, c *api.Client) ([]api.ACLAuthMethod, error) { return c.ACLAuthMethods(ctx) }
-		return command.Show(t, flags, list, func(out io.Writer, all []api.ACLAuthMethod) error {
+		return show(t, flags, list, func(out io.Writer, all []api.ACLAuthMethod) error {
 			w := command.NewTable(out, "NAME", "TYPE", "TOKEN TTL", "DESCRIPTION")
 			for _, m := range all {
 				w.Row(m.Name, m.Type, command.OrDash(m.MaxTokenTTL), command.OrDash(m.Description))

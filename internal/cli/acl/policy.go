@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 const aclPolicyHelp = `A policy is a named set of rules, in Consul's HCL or JSON syntax:
@@ -32,7 +33,7 @@ An exact match takes precedence over a prefix, and a longer prefix over a shorte
 
 // showPolicy is command.Show for a policy. It also warns about the policy's rules.
 func showPolicy(t *command.Target, flags *flag.FlagSet, request func(context.Context, *api.Client) (api.ACLPolicy, error)) command.Action {
-	return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLPolicy, error) {
+	return show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLPolicy, error) {
 		p, err := request(ctx, c)
 		if err != nil {
 			return p, err
@@ -89,9 +90,9 @@ var aclPolicyReadCommand = command.Command{
   $ holdfast acl policy read -name app`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
-		w := newSelector(flags, "policy")
+		w := newSelector(env, flags, "policy")
 		return showPolicy(t, flags, func(ctx context.Context, c *api.Client) (api.ACLPolicy, error) {
-			return find(ctx, w, c.ACLPolicy, c.ACLPolicyByName)
+			return w.policy(ctx, c)
 		})
 	},
 }
@@ -104,14 +105,26 @@ var aclPolicyUpdateCommand = command.Command{
   $ holdfast acl policy update -name app -rules @app.hcl`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
-		w := newSelector(flags, "policy")
+		w := newSelector(env, flags, "policy")
 		name := flags.String("new-name", "", "new `name`")
 		description := flags.String("description", "", "description, as free `text`")
 		rules := flags.String("rules", "", "the `rules`, @FILE, or - for standard input")
+		noMerge := noMergeFlag(env, flags)
+		var datacenters command.Strings
+		if env.Profile.Has(profile.ConsulFlags) {
+			flags.Var(&datacenters, "valid-datacenter", "`datacenter` in which the policy applies; may be repeated")
+		}
 		return showPolicy(t, flags, func(ctx context.Context, c *api.Client) (api.ACLPolicy, error) {
-			p, err := find(ctx, w, c.ACLPolicy, c.ACLPolicyByName)
+			w.takeNewName(name)
+			p, err := w.policy(ctx, c)
 			if err != nil {
 				return p, err
+			}
+			if *noMerge {
+				p = api.ACLPolicy{ID: p.ID, Name: p.Name}
+			}
+			if datacenters != nil {
+				p.Datacenters = datacenters
 			}
 			given := map[string]bool{}
 			flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
@@ -136,9 +149,9 @@ var aclPolicyDeleteCommand = command.Command{
 
   $ holdfast acl policy delete -name app`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
-		w := newSelector(flags, "policy")
+		w := newSelector(env, flags, "policy")
 		return deleteAction(env, flags, func(ctx context.Context, c *api.Client) (deletion, error) {
-			p, err := find(ctx, w, c.ACLPolicy, c.ACLPolicyByName)
+			p, err := w.policy(ctx, c)
 			return policyDeletion(c, p), err
 		})
 	},
@@ -152,7 +165,7 @@ var aclPolicyListCommand = command.Command{
   $ holdfast acl policy list`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLPolicy, error) { return c.ACLPolicies(ctx) }, func(out io.Writer, all []api.ACLPolicy) error {
+		return show(t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLPolicy, error) { return c.ACLPolicies(ctx) }, func(out io.Writer, all []api.ACLPolicy) error {
 			w := command.NewTable(out, "NAME", "ID", "DESCRIPTION")
 			for _, p := range all {
 				w.Printf("%s\t%s\t%s\n", p.Name, p.ID, command.OrDash(p.Description))

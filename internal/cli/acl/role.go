@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 const aclRoleHelp = `A role is a named set of policies that several tokens can share.
@@ -39,7 +40,7 @@ func (r *aclFlags) define(flags *flag.FlagSet, what string) {
 	flags.StringVar(&r.description, "description", "", what)
 	flags.Func("policy-id", "`ID` of a policy to attach; may be repeated", r.policies.addID)
 	flags.Func("policy-name", "`name` of a policy to attach; may be repeated", r.policies.addName)
-	r.identities.define(flags)
+	r.identities.define(flags, "")
 	r.templates.define(flags)
 }
 
@@ -77,7 +78,7 @@ var aclRoleCreateCommand = command.Command{
 		var with aclFlags
 		with.define(flags, "`description` of the role")
 		name := flags.String("name", "", "`name` of the role")
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLRole, error) {
+		return show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLRole, error) {
 			r := api.ACLRole{Name: *name}
 			if *name == "" {
 				return r, command.Usage("-name is required for a role")
@@ -96,9 +97,9 @@ var aclRoleReadCommand = command.Command{
   $ holdfast acl role read -name ops`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
-		w := newSelector(flags, "role")
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLRole, error) {
-			return find(ctx, w, c.ACLRole, c.ACLRoleByName)
+		w := newSelector(env, flags, "role")
+		return show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLRole, error) {
+			return w.role(ctx, c)
 		}, printRole)
 	},
 }
@@ -111,16 +112,25 @@ var aclRoleUpdateCommand = command.Command{
   $ holdfast acl role update -name ops -policy-name app -policy-name db`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
-		w := newSelector(flags, "role")
+		w := newSelector(env, flags, "role")
 		var with aclFlags
 		with.define(flags, "`description` of the role")
 		name := flags.String("new-name", "", "new `name`")
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLRole, error) {
-			r, err := find(ctx, w, c.ACLRole, c.ACLRoleByName)
+		noMerge := noMergeFlag(env, flags)
+		return show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLRole, error) {
+			w.takeNewName(name)
+			r, err := w.role(ctx, c)
 			if err != nil {
 				return r, err
 			}
+			if *noMerge {
+				r = api.ACLRole{ID: r.ID, Name: r.Name}
+			}
+			before := r
 			with.applyToRole(flags, &r)
+			if env.Profile.Has(profile.MergedRoles) {
+				mergeRole(&before, &r)
+			}
 			r.Name = cmp.Or(*name, r.Name)
 			return c.SetACLRole(ctx, r)
 		}, printRole)
@@ -134,9 +144,9 @@ var aclRoleDeleteCommand = command.Command{
 
   $ holdfast acl role delete -name ops`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
-		w := newSelector(flags, "role")
+		w := newSelector(env, flags, "role")
 		return deleteAction(env, flags, func(ctx context.Context, c *api.Client) (deletion, error) {
-			r, err := find(ctx, w, c.ACLRole, c.ACLRoleByName)
+			r, err := w.role(ctx, c)
 			return roleDeletion(c, r), err
 		})
 	},
@@ -150,7 +160,7 @@ var aclRoleListCommand = command.Command{
   $ holdfast acl role list`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLRole, error) { return c.ACLRoles(ctx) }, func(out io.Writer, all []api.ACLRole) error {
+		return show(t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLRole, error) { return c.ACLRoles(ctx) }, func(out io.Writer, all []api.ACLRole) error {
 			w := command.NewTable(out, "NAME", "ID", "POLICIES", "DESCRIPTION")
 			for _, r := range all {
 				w.Printf("%s\t%s\t%s\t%s\n", r.Name, r.ID, command.OrDash(namesOf(r.Policies)), command.OrDash(r.Description))

@@ -59,7 +59,7 @@ var bindingRuleCreateCommand = command.Command{
 		t := command.NewTarget(env, flags)
 		method := flags.String("method", "", "`name` of the auth method")
 		apply := defineRule(flags)
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLBindingRule, error) {
+		return show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLBindingRule, error) {
 			r := api.ACLBindingRule{AuthMethod: *method, BindType: api.BindService}
 			if apply(&r); r.AuthMethod == "" || r.BindName == "" {
 				return r, command.Usage("-method and -bind-name are required")
@@ -78,7 +78,7 @@ var bindingRuleReadCommand = command.Command{
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
 		id := flags.String("id", "", "`ID` of the binding rule")
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLBindingRule, error) {
+		return show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLBindingRule, error) {
 			return read(ctx, "binding rule", "id", *id, c.ACLBindingRule)
 		}, printRule)
 	},
@@ -94,7 +94,7 @@ var bindingRuleUpdateCommand = command.Command{
 		t := command.NewTarget(env, flags)
 		id := flags.String("id", "", "`ID` of the binding rule")
 		apply := defineRule(flags)
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLBindingRule, error) {
+		return show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLBindingRule, error) {
 			r, err := read(ctx, "binding rule", "id", *id, c.ACLBindingRule)
 			if err != nil {
 				return r, err
@@ -132,7 +132,7 @@ var bindingRuleListCommand = command.Command{
 		list := func(ctx context.Context, c *api.Client) ([]api.ACLBindingRule, error) {
 			return c.ACLBindingRules(ctx, *method)
 		}
-		return command.Show(t, flags, list, func(out io.Writer, all []api.ACLBindingRule) error {
+		return show(t, flags, list, func(out io.Writer, all []api.ACLBindingRule) error {
 			w := command.NewTable(out, "ID", "METHOD", "TYPE", "NAME", "SELECTOR")
 			for _, r := range all {
 				w.Row(r.ID, r.AuthMethod, string(r.BindType), r.BindName, command.OrDash(r.Selector))

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 const aclTokenHelp = `A token authenticates a client. Its accessor ID identifies it, and clients send its secret ID. The
@@ -88,8 +89,13 @@ var aclTokenCreateCommand = command.Command{
 		with.define(flags)
 		ttl := flags.Duration("expires-ttl", 0, "lifetime of the token, a `duration` of at least 1m (default: unlimited)")
 		accessor := flags.String("accessor", "", "accessor ID of the token, a `UUID` (default: generated)")
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLToken, error) {
-			token := api.ACLToken{AccessorID: *accessor}
+		var token api.ACLToken
+		if env.Profile.Has(profile.ConsulFlags) {
+			flags.StringVar(&token.SecretID, "secret", "", "secret of the token, a `UUID`, which other users can see in the process list")
+			flags.BoolVar(&token.Local, "local", false, "set the Local field of the token")
+		}
+		return show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLToken, error) {
+			token.AccessorID = *accessor
 			if with.apply(flags, &token); *ttl != 0 {
 				token.ExpirationTTL = ttl.String()
 			}
@@ -104,9 +110,13 @@ func tokenID(flags *flag.FlagSet) *string {
 	return id
 }
 
-func findToken(ctx context.Context, c *api.Client, id string) (api.ACLToken, error) {
+func findToken(ctx context.Context, env *command.Env, c *api.Client, id string) (api.ACLToken, error) {
 	if id == "" {
 		return api.ACLToken{}, command.Usage("-accessor-id is required")
+	}
+	id, err := wholeAccessor(ctx, env, c, id)
+	if err != nil {
+		return api.ACLToken{}, err
 	}
 	t, err := c.ACLToken(ctx, id)
 	if errors.Is(err, api.ErrNoACL) {
@@ -116,7 +126,7 @@ func findToken(ctx context.Context, c *api.Client, id string) (api.ACLToken, err
 }
 
 // readToken reads the token with an accessor ID, or else the client's own.
-func readToken(ctx context.Context, c *api.Client, id string, self, expanded bool) (t api.ACLExpandedToken, err error) {
+func readToken(ctx context.Context, env *command.Env, c *api.Client, id string, self, expanded bool) (t api.ACLExpandedToken, err error) {
 	switch {
 	case self && id != "":
 		return t, command.Usage("specify either -accessor-id or -self")
@@ -127,9 +137,9 @@ func readToken(ctx context.Context, c *api.Client, id string, self, expanded boo
 	case expanded:
 		t, err = read(ctx, "token", "accessor-id", id, c.ExpandedACLToken)
 	default:
-		t.ACLToken, err = findToken(ctx, c, id)
+		t.ACLToken, err = findToken(ctx, env, c, id)
 	}
-	if self {
+	if self && !env.Profile.Has(profile.ConsulOutput) {
 		t.SecretID = "" // the caller already has the secret
 	}
 	return t, err
@@ -147,9 +157,10 @@ var aclTokenReadCommand = command.Command{
 		id := tokenID(flags)
 		self := flags.Bool("self", false, "show the token that this command uses")
 		expanded := flags.Bool("expanded", false, "also show its roles, and the rules of all its policies")
+		meta := metaFlag(env, flags)
 		asJSON := flags.Bool("json", false, "print JSON")
 		return t.Action(func(ctx context.Context, c *api.Client) error {
-			token, err := readToken(ctx, c, *id, *self, *expanded)
+			token, err := readToken(ctx, env, c, *id, *self, *expanded)
 			switch {
 			case err != nil:
 				return err
@@ -160,7 +171,7 @@ var aclTokenReadCommand = command.Command{
 			case *asJSON:
 				return command.PrintJSON(env.Stdout, token.ACLToken)
 			}
-			return printToken(env.Stdout, token.ACLToken)
+			return printObject(env, token.ACLToken, *meta, printToken)
 		})
 	},
 }
@@ -176,12 +187,15 @@ var aclTokenUpdateCommand = command.Command{
 		id := tokenID(flags)
 		var with tokenFlags
 		with.define(flags)
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLToken, error) {
-			token, err := findToken(ctx, c, *id)
+		more := newAdditions(env, flags)
+		return show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLToken, error) {
+			token, err := findToken(ctx, env, c, *id)
 			if err != nil {
 				return token, err
 			}
+			before := token
 			with.apply(flags, &token)
+			more.apply(&before, &token)
 			return c.UpdateACLToken(ctx, token)
 		}, printToken)
 	},
@@ -198,8 +212,8 @@ secret. Save the secret: by default it cannot be read later.
 		t := command.NewTarget(env, flags)
 		id := tokenID(flags)
 		description := flags.String("description", "", "description, as free `text` (default: that of the original)")
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLToken, error) {
-			token, err := findToken(ctx, c, *id)
+		return show(t, flags, func(ctx context.Context, c *api.Client) (api.ACLToken, error) {
+			token, err := findToken(ctx, env, c, *id)
 			if err != nil {
 				return token, err
 			}
@@ -219,7 +233,7 @@ reads, log streams and TTL updates for a second, or while no server responds.
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		id := tokenID(flags)
 		return deleteAction(env, flags, func(ctx context.Context, c *api.Client) (deletion, error) {
-			token, err := findToken(ctx, c, *id)
+			token, err := findToken(ctx, env, c, *id)
 			return tokenDeletion(c, token), err
 		})
 	},
@@ -234,7 +248,7 @@ var aclTokenListCommand = command.Command{
   $ holdfast acl token list`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
-		return command.Show(t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLToken, error) { return c.ACLTokens(ctx) }, func(out io.Writer, all []api.ACLToken) error {
+		return show(t, flags, func(ctx context.Context, c *api.Client) ([]api.ACLToken, error) { return c.ACLTokens(ctx) }, func(out io.Writer, all []api.ACLToken) error {
 			w := command.NewTable(out, "ACCESSOR ID", "DESCRIPTION", "POLICIES", "ROLES", "EXPIRES", "CREATED")
 			for i := range all {
 				one := &all[i]

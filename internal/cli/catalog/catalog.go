@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 const catalogHelp = `List the datacenters, nodes and services in the catalog.
@@ -53,11 +54,17 @@ the members, see holdfast status.
 		near := flags.String("near", "", "sort by round-trip time from this `node`; _agent is the queried node")
 		var only api.Choice
 		flags.Func("node-meta", "list only nodes with this `key=value` in their metadata; may be repeated", pairInto(&only.NodeMeta))
+		if env.Profile.Has(profile.ConsulFlags) {
+			flags.StringVar(&only.Filter, "filter", "", "list only nodes that match this `expression`; not with -service")
+		}
 		detailed := flags.Bool("detailed", false, "show full IDs, tagged addresses and metadata")
 		return command.Show(t, flags, func(ctx context.Context, c *api.Client) ([]api.Node, error) {
 			if *service == "" {
 				all, _, err := c.Nodes(ctx, api.Read{Partition: t.Partition, Near: *near, Only: &only})
 				return append([]api.Node{}, all...), err
+			}
+			if only.Filter != "" {
+				return nil, command.Usage("-filter and -service are mutually exclusive")
 			}
 			entries, _, err := c.Service(ctx, *service, false, api.Read{Partition: t.Partition, Near: *near, Only: &only})
 			nodes := []api.Node{}
@@ -68,6 +75,9 @@ the members, see holdfast status.
 			}
 			return nodes, err
 		}, func(out io.Writer, all []api.Node) error {
+			if env.Profile.Has(profile.ConsulOutput) {
+				return printConsulNodes(env, all, *detailed)
+			}
 			heading := []string{"NODE", "ID", "ADDRESS", "DC"}
 			if *detailed {
 				heading = append(heading, "TAGGED ADDRESSES", "META")
@@ -105,10 +115,14 @@ var catalogServicesCommand = command.Command{
 		t := command.NewTarget(env, flags)
 		t.DefinePartition(flags)
 		node := flags.String("node", "", "list only the services of this `node`")
+		var only api.Choice
+		if env.Profile.Has(profile.ConsulFlags) {
+			flags.Func("node-meta", "list only the services of nodes with this `key=value`; may be repeated", pairInto(&only.NodeMeta))
+		}
 		tags := flags.Bool("tags", false, "show the tags of each service")
 		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (map[string][]string, error) {
 			if *node == "" {
-				all, _, err := c.ServiceNames(ctx, api.Read{Partition: t.Partition})
+				all, _, err := c.ServiceNames(ctx, api.Read{Partition: t.Partition, Only: &only})
 				return all, err
 			}
 			services, _, err := c.NodeServices(ctx, *node, api.Read{Partition: t.Partition})
@@ -118,6 +132,10 @@ var catalogServicesCommand = command.Command{
 			}
 			return all, err
 		}, func(out io.Writer, all map[string][]string) error {
+			if *tags && env.Profile.Has(profile.ConsulOutput) {
+				printConsulTags(out, all)
+				return nil
+			}
 			w := command.NewTable(out)
 			for _, name := range slices.Sorted(maps.Keys(all)) {
 				if *tags {

@@ -9,10 +9,12 @@ import (
 	"os"
 	"os/exec"
 	"runtime"
+	"strings"
 	"syscall"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/subprocess"
 )
 
@@ -25,6 +27,14 @@ type child struct {
 	cmd    *exec.Cmd
 	group  childGroup
 	exited chan struct{}
+}
+
+// shellWords joins the words of a command if the profile runs all commands in a shell.
+func shellWords(env *command.Env, words []string, shell bool) []string {
+	if shell && len(words) > 1 && env.Profile.Has(profile.AlwaysInShell) {
+		return []string{strings.Join(words, " ")}
+	}
+	return words
 }
 
 // commandLine returns the executable's path and its arguments. If shell is set, a single word is run by the system's shell.

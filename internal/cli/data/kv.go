@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 const kvHelp = `Read and write keys of a cluster, as consul kv does.
@@ -28,6 +29,22 @@ func leadingSlashNote(key string) string {
 		return ""
 	}
 	return fmt.Sprintf("Note: %q and %q are different keys.", key, without)
+}
+
+// keyOf returns the key or prefix that an argument names.
+func keyOf(env *command.Env, arg string) string {
+	if env.Profile.Has(profile.KeyPaths) {
+		return strings.TrimLeft(arg, "/")
+	}
+	return arg
+}
+
+// checkNewKey refuses a key that keyOf could not name.
+func checkNewKey(env *command.Env, key string) error {
+	if keyOf(env, key) != key {
+		return command.Usage("the key %q must not start with a slash", key)
+	}
+	return nil
 }
 
 // cas holds the flags of a check-and-set.

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 var kvDeleteCommand = command.Command{
@@ -47,7 +48,10 @@ func (o *kvDelete) run(ctx context.Context, key string) error {
 	if err := o.check(); err != nil {
 		return err
 	}
+	key = keyOf(o.Env, key)
 	switch {
+	case o.on && o.index == 0 && o.Env.Profile.Has(profile.ConsulFlags):
+		return command.Usage("-cas requires a -modify-index above 0")
 	case o.recurse && o.on:
 		return command.Usage("-recurse and -cas are mutually exclusive")
 	case o.recurse:

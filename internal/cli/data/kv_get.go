@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 var kvGetCommand = command.Command{
@@ -44,7 +45,10 @@ of a page is an object: Items, More, and the -after of the next page in Next.
 		flags.BoolVar(&o.detailed, "detailed", false, "also print indexes and flags")
 		flags.BoolVar(&o.recurse, "recurse", false, "print every key with the prefix KEY")
 		flags.BoolVar(&o.keys, "keys", false, "print the names of the keys with the prefix KEY")
-		flags.StringVar(&o.separator, "separator", "", "with -keys: truncate names after this `text`")
+		if env.Profile.Has(profile.KeyFolders) {
+			o.separator = "/"
+		}
+		flags.StringVar(&o.separator, "separator", o.separator, "with -keys: truncate names after this `text`")
 		flags.IntVar(&o.page.Limit, "limit", 0, fmt.Sprintf("with -recurse or -keys: print a page of at most this `number` of keys, up to %d", api.MaxPageLimit))
 		flags.StringVar(&o.page.After, "after", "", "with -recurse or -keys: start the page after this `key`")
 		flags.BoolVar(&o.base64, "base64", false, "print values in base64")
@@ -64,7 +68,10 @@ func (o *kvGet) run(ctx context.Context, args []string) error {
 	if len(args) != 1 && (len(args) != 0 || !o.recurse && !o.keys) {
 		return command.Usage("expected one KEY, got %d", len(args))
 	}
-	key := strings.Join(args, "")
+	key := keyOf(o.Env, strings.Join(args, ""))
+	if o.recurse && o.Env.Profile.Has(profile.KeyFolders) {
+		o.separator = ""
+	}
 	if o.consistent && o.stale {
 		return command.Usage("-consistent and -stale are mutually exclusive")
 	}

@@ -81,6 +81,9 @@ func (o *kvPut) run(ctx context.Context, args []string) error {
 	if err := o.check(); err != nil {
 		return err
 	}
+	if err := checkNewKey(o.Env, args[0]); err != nil {
+		return err
+	}
 	value, err := o.value(args[1:])
 	if err != nil {
 		return err

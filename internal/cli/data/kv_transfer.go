@@ -18,6 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 var kvExportCommand = command.Command{
@@ -44,7 +46,7 @@ base64. holdfast kv import and Consul read it. To save a whole cluster, use hold
 			if *stale {
 				read.Consistency = api.Stale
 			}
-			pairs, _, err := c.List(ctx, cmp.Or(args...), read)
+			pairs, _, err := c.List(ctx, keyOf(env, cmp.Or(args...)), read)
 			if err != nil {
 				return err
 			}
@@ -88,6 +90,10 @@ not overwrite keys.
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
 		t.DefinePartition(flags)
+		var prefix string
+		if env.Profile.Has(profile.ConsulFlags) {
+			flags.StringVar(&prefix, "prefix", "", "import the keys into this `folder`")
+		}
 		return func(ctx context.Context, args []string) error {
 			if len(args) != 1 {
 				return command.Usage("expected @FILE, - for standard input, or JSON; got %d arguments", len(args))
@@ -100,6 +106,12 @@ not overwrite keys.
 			err = consuldata.Read(bytes.NewReader(data), func(e consuldata.Entry) error { all = append(all, e); return nil })
 			if err != nil {
 				return &agentapi.Error{What: "nothing was imported", Why: err.Error(), Next: "Pass the output of `holdfast kv export`, or @FILE for a file that contains it.", Err: err}
+			}
+			for i := range all {
+				all[i].Key = inFolder(prefix, all[i].Key)
+				if err := checkNewKey(env, all[i].Key); err != nil {
+					return err
+				}
 			}
 			c, _, done, err := t.Client(ctx)
 			if err != nil {
@@ -121,10 +133,28 @@ not overwrite keys.
 			if err != nil {
 				return fmt.Errorf("%d of %d keys were written: %w", i.done.Load(), len(all), err)
 			}
-			fmt.Fprintf(env.Stdout, "Keys imported: %d\n", len(all))
+			printImported(env, all)
 			return nil
 		}
 	},
+}
+
+// inFolder puts a folder, which may be empty, in front of a key.
+func inFolder(folder, key string) string {
+	if folder == "" {
+		return key
+	}
+	return strings.TrimRight(folder, "/") + "/" + strings.TrimLeft(key, "/")
+}
+
+func printImported(env *command.Env, all []consuldata.Entry) {
+	if !env.Profile.Has(profile.ConsulOutput) {
+		fmt.Fprintf(env.Stdout, "Keys imported: %d\n", len(all))
+		return
+	}
+	for _, e := range all {
+		printable.Fprintf(env.Stdout, "Imported: %s\n", e.Key)
+	}
 }
 
 // checkImport returns an error if the cluster would refuse a value, or the keys do not fit its quotas. A node knows only the

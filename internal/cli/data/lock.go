@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 var lockCommand = command.Command{
@@ -74,7 +75,8 @@ func (o *lock) run(ctx context.Context, args []string) error {
 	case o.timeout < 0:
 		return command.Usage("-timeout %v is negative", o.timeout)
 	}
-	key, words := strings.TrimSuffix(args[0], "/")+"/.lock", args[1:]
+	key := keyOf(o.Env, strings.TrimSuffix(args[0], "/")+"/.lock")
+	words := shellWords(o.Env, args[1:], o.shell)
 	if _, _, err := commandLine(words, o.shell); err != nil { // fail before waiting for the lock
 		return err
 	}
@@ -105,6 +107,8 @@ func (o *lock) run(ctx context.Context, args []string) error {
 		return err
 	case code != 0 && o.childExitCode:
 		return command.ExitCode(2)
+	case code != 0 && o.Env.Profile.Has(profile.ConsulExitCodes):
+		fmt.Fprintf(o.Env.Stderr, "Warning: the command failed: %v\n", code)
 	case code != 0:
 		return code
 	}

@@ -6,6 +6,7 @@ package data
 import (
 	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
@@ -59,6 +60,8 @@ events. The watch continues through elections and while no node responds.
 		flags.BoolVar(&o.once, "once", false, "exit after the first result, as consul watch does without COMMAND")
 		flags.BoolVar(&o.shell, "shell", true, "run a single-argument COMMAND in a shell")
 		return func(ctx context.Context, args []string) error {
+			o.query.Key = keyOf(env, o.query.Key)
+			o.query.Prefix = keyOf(env, o.query.Prefix)
 			given := map[string]bool{}
 			flags.Visit(func(f *flag.Flag) { given[f.Name] = true })
 			if err := o.check(given); err != nil {
@@ -77,6 +80,7 @@ type watch struct {
 }
 
 func (o *watch) run(ctx context.Context, words []string) error {
+	words = shellWords(o.Env, words, o.shell)
 	if len(words) > 0 {
 		if _, _, err := commandLine(words, o.shell); err != nil {
 			return err
@@ -114,8 +118,7 @@ func (o *watch) run(ctx context.Context, words []string) error {
 // handle prints a change, or runs the command with the change on its standard input.
 func (o *watch) handle(now watcher.Change, words []string, signals <-chan os.Signal) error {
 	if len(words) == 0 {
-		_, err := o.Env.Stdout.Write(now.JSON)
-		return err
+		return o.print(now.JSON)
 	}
 	child, err := startChild(o.Env, words, o.shell, io.Reader(bytes.NewReader(now.JSON)), "CONSUL_INDEX="+strconv.FormatUint(now.Index, 10))
 	if err != nil {
@@ -134,6 +137,18 @@ func (o *watch) handle(now watcher.Change, words []string, signals <-chan os.Sig
 			return signalled(s)
 		}
 	}
+}
+
+func (o *watch) print(result []byte) error {
+	if o.Env.Profile.Has(profile.ConsulOutput) {
+		var indented bytes.Buffer
+		if err := json.Indent(&indented, result, "", "    "); err != nil {
+			return err
+		}
+		result = indented.Bytes()
+	}
+	_, err := o.Env.Stdout.Write(result)
+	return err
 }
 
 func (o *watch) defineCatalog(flags *flag.FlagSet) {

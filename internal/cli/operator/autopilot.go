@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 const autopilotHelp = `Inspect automatic server management, and server health as reported by the leader.
@@ -56,6 +57,9 @@ MinQuorum, use holdfast settings set.
 		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.Autopilot, error) { return c.Autopilot(ctx) }, func(out io.Writer, a api.Autopilot) error {
 			fmt.Fprintf(out, "CleanupDeadServers = %t\nLastContactThreshold = %s\nMaxTrailingLogs = %d\nMinQuorum = %d\nServerStabilizationTime = %s\n",
 				a.CleanupDeadServers, a.LastContactThreshold, a.MaxTrailingLogs, a.MinQuorum, a.ServerStabilizationTime)
+			if env.Profile.Has(profile.ConsulOutput) {
+				fmt.Fprint(out, enterpriseAutopilot)
+			}
 			return nil
 		})
 	},

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 var membersCommand = command.Command{
@@ -46,6 +47,9 @@ difference is reported with a remedy.
 			members, err := c.Members(ctx, *wan)
 			if err != nil {
 				return err
+			}
+			if env.Profile.Has(profile.ConsulOutput) && !*asJSON {
+				return printConsulMembers(env.Stdout, members, *status, *detailed)
 			}
 			var servers []api.RaftServer
 			var differences []api.Problem
@@ -106,14 +110,18 @@ func printMembers(env *command.Env, members []api.Member, servers []api.RaftServ
 			w.Printf("%s\t%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.Address(), m.StatusText(), kindOf(m), raftRole(servers, m.Name), cmp.Or(m.Tags["build"], "-"), m.Tags["dc"])
 			continue
 		}
-		var tags []string
-		for k, v := range m.Tags {
-			tags = append(tags, k+"="+v)
-		}
-		slices.Sort(tags)
-		w.Printf("%s\t%s\t%s\t%s\t%s\n", m.Name, m.Address(), m.StatusText(), raftRole(servers, m.Name), strings.Join(tags, ","))
+		w.Printf("%s\t%s\t%s\t%s\t%s\n", m.Name, m.Address(), m.StatusText(), raftRole(servers, m.Name), tagsOf(m))
 	}
 	return w.Flush()
+}
+
+func tagsOf(m *api.Member) string {
+	var tags []string
+	for k, v := range m.Tags {
+		tags = append(tags, k+"="+v)
+	}
+	slices.Sort(tags)
+	return strings.Join(tags, ",")
 }
 
 type memberJSON struct {

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 var removePeerCommand = command.Command{
@@ -33,7 +34,16 @@ holdfast cluster manages the server, remove it there, which also removes its mac
 		s := newServerCall(env, flags, "`ID` of the server, or the name of its node (required)")
 		flags.Lookup("partition").Usage = "`name` of the partition (default: all partitions)"
 		approval := command.NewApproval(env, flags, command.ProceedUnattended)
+		var address string
+		if env.Profile.Has(profile.ConsulFlags) {
+			flags.StringVar(&address, "address", "", "`host:port` of the server, instead of -id")
+		}
 		return command.WithoutArgs(func(ctx context.Context) error {
+			if address != "" {
+				if err := s.selectAddress(ctx, address); err != nil {
+					return err
+				}
+			}
 			if *s.id == "" {
 				return command.Usage("-id ID is required")
 			}

@@ -16,6 +16,15 @@ const (
 	ConsulVersion
 	NoPrompts
 	WatchOnce
+	ConsulCommands
+	ConsulExitCodes
+	ConsulOutput
+	KeyPaths
+	KeyFolders
+	AlwaysInShell
+	ShortIDs
+	MergedRoles
+	UnknownKeysInvalid
 	traits
 )
 
@@ -34,8 +43,63 @@ var Table = [traits]Row{
 	},
 	AnnouncesStart:  {"A started engine", "Logs its addresses", "Also logs `Consul agent running!`, which test libraries wait for"},
 	ConsulVariables: {"Environment variables", "`HOLDFAST_HTTP_ADDR` and the like", "`CONSUL_HTTP_ADDR` and the like take precedence"},
-	ConsulFlags:     {"Flags", "No flag of a client command takes a token itself", "Also `-token` and `-format`"},
-	ConsulVersion:   {"The version", "Holdfast's", "The release of Consul whose API is implemented"},
-	NoPrompts:       {"Deletions that Consul also has", "Prompt on a terminal", "Do not prompt, except to delete all keys"},
-	WatchOnce:       {"`watch` without a command", "Prints every change", "Prints once and exits"},
+	ConsulFlags: {
+		"Flags", "No flag of a client command takes a token itself",
+		"Also Consul's, such as `-token`, `-format`, `-stale`, `-secret`, `-append-policy-name` and `kv import -prefix`",
+	},
+	ConsulVersion: {"The version", "Holdfast's", "The release of Consul whose API is implemented"},
+	NoPrompts:     {"Deletions that Consul also has", "Prompt on a terminal", "Do not prompt, except to delete all keys"},
+	WatchOnce:     {"`watch` without a command", "Prints every change", "Prints once and exits"},
+	ConsulCommands: {
+		"Commands", "`cert` and `settings set`",
+		"Also `tls ca create`, `tls cert create` and `operator autopilot set-config`. A command that Holdfast lacks fails with the reason",
+	},
+	ConsulExitCodes: {
+		"Exit codes", "2 for a usage error or an unknown command. `lock` exits as its command does",
+		"1 for a usage error, 127 for an unknown command, and 2 if `members` lists nothing. `lock` ignores a failed command without `-child-exit-code`",
+	},
+	ConsulOutput: {
+		"Output of `acl`, `catalog`, `members`, `kv import`, `watch`, `operator autopilot get-config` and a successful `validate`",
+		"Holdfast's tables and messages", "Consul's fields, columns and messages",
+	},
+	KeyPaths: {
+		"A leading slash in a key", "Is part of the key",
+		"`kv get`, `kv delete`, `kv export`, `lock` and `watch` remove it. `kv put` and `kv import` refuse it",
+	},
+	KeyFolders:         {"`kv get -keys`", "Lists all keys with the prefix", "Stops at the next slash, unless `-recurse` or `-separator` is set"},
+	AlwaysInShell:      {"The command of `lock` or `watch`", "Runs in a shell if it is one argument", "Its arguments are joined and run in a shell, unless `-shell=false` is set"},
+	ShortIDs:           {"`-id` of a token, policy or role", "The whole ID", "Also a unique prefix, or `anonymous`. In an update, an additional `-name` renames the object"},
+	MergedRoles:        {"`acl role update`", "Replaces the specified lists", "Adds to the lists, unless `-no-merge` is set"},
+	UnknownKeysInvalid: {"An unknown configuration key", "`validate` lists it as ignored", "`validate` refuses it"},
+}
+
+// A Deviation is a result of the command line that differs from Consul's, even with its profile.
+type Deviation struct {
+	// Lines is a regular expression for the command lines whose output the differential test does not require to be equal.
+	// It is empty if the test masks the difference, or does not generate such lines.
+	Lines     string
+	What, Why string
+}
+
+// Deviations lists the known ones.
+var Deviations = []Deviation{
+	{"", "Help and the messages on standard error have other texts", "They include remedies that are specific to Holdfast"},
+	{"", "A flag may follow an argument, and Holdfast's own flags are accepted", "Earlier releases accepted such lines"},
+	{"", "Some rare flags, such as those of the mesh and of Consul Enterprise, are usage errors", "They are not implemented"},
+	{"", "`agent` exits with 78 for an invalid configuration, and only warns of most unknown keys", "Existing nodes and their units rely on that"},
+	{"", "`kv delete -recurse` needs `-force` to delete all keys", "An unset variable in a script must not empty the store"},
+	{"", "`kv put` refuses invalid base64 and contradictory flags", "Consul writes something other than what was requested"},
+	{"", "`acl token update` keeps the identities that it does not mention", "Consul silently removes them"},
+	{"", "The secret of an existing token is `<hidden>`", "Only its hash is stored, unless `acl.secret_storage` is `readable`"},
+	{`-format=json`, "JSON has another indentation, and omits some empty fields", "Parsers do not depend on either"},
+	{`^acl (policy|token) list`, "Built-in ACL objects have other descriptions, and lists have another order", "The API returns them that way"},
+	{
+		`^(-*version|info|members -detailed|catalog nodes -detailed|operator raft list-peers)`,
+		"`version`, `info`, `operator raft list-peers` and `-detailed` lists of nodes have other values", "They describe Holdfast's build, tags and server IDs",
+	},
+	{
+		`^(operator autopilot state|snapshot |acl (auth-method|templated-policy) |acl token read .*-expanded|tls cert create -server)`,
+		"`operator autopilot state`, changes of raft peers, `snapshot`, `debug`, `acl auth-method`, `acl templated-policy`, " +
+			"`acl token read -expanded` and the warning of `tls cert create -server` have Holdfast's texts", "Consul's are not implemented",
+	},
 }

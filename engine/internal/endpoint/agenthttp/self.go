@@ -36,8 +36,12 @@ func (e *Endpoints) Self(w http.ResponseWriter, r *http.Request, p *request.Para
 	if e.node.Relays && self.Address == "" {
 		member = e.loneMember(&s)
 	}
+	liveServers := 0
 	if pool := e.node.Pool(); pool != nil {
 		for _, m := range e.gossiped(pool, nil) {
+			if m.Tags["role"] == "consul" && m.Status == memberAlive {
+				liveServers++
+			}
 			if m.Name == s.Node {
 				member = m
 			}
@@ -54,6 +58,10 @@ func (e *Endpoints) Self(w http.ResponseWriter, r *http.Request, p *request.Para
 		Server                                                    bool
 		Version, HoldfastVersion, BuildDate                       string
 	}
+	stats := statsOf(&s, p.Partition, len(known))
+	if e.node.Relays {
+		stats["consul"] = map[string]string{"server": "false", "known_servers": strconv.Itoa(liveServers)}
+	}
 	return request.WriteJSON(w, struct {
 		Config      config
 		DebugConfig debugConfig
@@ -63,7 +71,7 @@ func (e *Endpoints) Self(w http.ResponseWriter, r *http.Request, p *request.Para
 	}{
 		Config:      config{e.node.Datacenter, e.node.Datacenter, s.Node, s.NodeID, built.SHA, !e.node.Relays, build.ConsulVersion, s.Version, built.BuildDate},
 		DebugConfig: e.debugConfig(&s),
-		Member:      member, Stats: statsOf(&s, p.Partition, len(known)), Meta: meta,
+		Member:      member, Stats: stats, Meta: meta,
 	}, p.Pretty)
 }
 
