@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/hashicorp/go-sockaddr"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/hostaddr"
 )
 
 // Defaults select what an omitted key means.
@@ -72,12 +72,14 @@ func (f *File) consulDefaults(c *Config) (err error) {
 	if !unspecified(f.BindAddr) || f.AdvertiseAddr != "" {
 		return nil
 	}
-	found, err := sockaddr.GetPrivateIPs()
-	if err != nil || len(strings.Fields(found)) != 1 {
-		return refuse("advertise_addr", "", "not set, and this machine does not have exactly one private IP address: ["+found+"]",
+	host, err := hostaddr.Read()
+	if err == nil {
+		f.AdvertiseAddr, err = host.Advertised(f.BindAddr)
+	}
+	if err != nil {
+		return refuse("advertise_addr", "", "not set, and "+err.Error(),
 			"Set bind_addr or advertise_addr to the address at which other nodes reach this one.")
 	}
-	f.AdvertiseAddr = found
 	return nil
 }
 

@@ -13,9 +13,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hashicorp/go-sockaddr/template"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/hostaddr"
 )
 
 // Listeners holds the listeners other than Config.HTTPAddress, Config.DNSAddress and TLS.HTTPSAddress. Each of those three
@@ -308,7 +307,7 @@ func (f *File) findAddresses(*Config) error {
 		if !strings.Contains(*t.address, "{{") {
 			continue
 		}
-		found, err := template.Parse(*t.address)
+		found, err := expandAddress(*t.address)
 		found = strings.TrimSpace(found)
 		if i >= firstJoin && (err != nil || found == "" || strings.Contains(found, " ")) {
 			return refuseJoin(joinFault(i-firstJoin, "its template does not result in one address")) // err and found would repeat the entry
@@ -324,6 +323,14 @@ func (f *File) findAddresses(*Config) error {
 	return f.findRecursors()
 }
 
+func expandAddress(template string) (string, error) {
+	host, err := hostaddr.Read()
+	if err != nil {
+		return "", err
+	}
+	return host.Expand(template)
+}
+
 // findRecursors resolves the templates in recursors, each of which may result in any number of addresses.
 func (f *File) findRecursors() error {
 	var all []string
@@ -332,7 +339,7 @@ func (f *File) findRecursors() error {
 			all = append(all, entry)
 			continue
 		}
-		found, err := template.Parse(entry)
+		found, err := expandAddress(entry)
 		if err != nil {
 			return refuse("recursors", entry, err.Error(), "Specify the address of a DNS server.")
 		}
