@@ -235,6 +235,9 @@ func read(path string, secret bool) ([]byte, error) {
 	if secret {
 		forbidden, want = 0o077, "0600, readable only by its owner"
 	}
+	if private.Provided(fi) {
+		forbidden &^= 0o040 // our group may read a file of root
+	}
 	if mode&forbidden != 0 {
 		return nil, &Refusal{File: path, Field: "mode", Have: fmt.Sprintf("%04o", mode), Want: want, Next: "Run " + private.Command(path, 0o600) + "." + exposed(secret)}
 	}

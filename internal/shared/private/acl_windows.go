@@ -163,3 +163,6 @@ func Command(path string, perm fs.FileMode) string {
 	}
 	return fmt.Sprintf(`icacls "%s" /inheritance:r /grant:r "%s:%s"`, path, os.Getenv("USERNAME"), access)
 }
+
+// Provided is false: Perm already disregards the system and administrators.
+func Provided(fs.FileInfo) bool { return false }

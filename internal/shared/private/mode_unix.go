@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
+	"slices"
+	"syscall"
 )
 
 // Restrict reserves a directory that the caller has just created with mode 0700 for its owner. Here, that mode has done so already.
@@ -22,3 +24,17 @@ func Perm(_ string, info fs.FileInfo) (fs.FileMode, error) { return info.Mode().
 
 // Command returns the command with which a user gives a file the private mode perm.
 func Command(path string, perm fs.FileMode) string { return fmt.Sprintf("chmod %o %s", perm, path) }
+
+// Provided reports whether a file belongs to root and to a group of this process, as a secret that Kubernetes mounts does.
+func Provided(info fs.FileInfo) bool {
+	stat, ok := info.Sys().(*syscall.Stat_t)
+	groups, _ := os.Getgroups() // without them, only the primary group counts
+	return ok && provided(int(stat.Uid), int(stat.Gid), os.Geteuid(), append(groups, os.Getegid()))
+}
+
+func provided(owner, group, user int, groups []int) bool {
+	if user == 0 && group == 0 { // every file that root creates has this group, so it shows no intent
+		return false
+	}
+	return owner == 0 && slices.Contains(groups, group)
+}
