@@ -39,7 +39,7 @@ func NewExplainer(cfg Config, listens bool) *Explainer {
 	case cfg.Address == "":
 		x.off = &api.Reason{Code: api.ReasonDNSOff, Text: "this node does not serve DNS", Remedy: "Set ports.dns, or query another node."}
 	case !listens:
-		x.off = &api.Reason{Code: api.ReasonDNSOff, Text: "this node could not open its DNS port", Remedy: "See its log, free the port, and restart the node."}
+		x.off = &api.Reason{Code: api.ReasonDNSOff, Text: "this node could not open its DNS port", Remedy: "See its status, and free the port."}
 	}
 	return x
 }

@@ -105,7 +105,9 @@ type Frontend struct {
 	// explainer is nil until StartDNS, which may follow the first request.
 	explainer atomic.Pointer[dnsserver.Explainer]
 
-	// Set during the start.
+	unopened unopened
+
+	// Set during the start. The loop that retries DNS also adds to dns.
 	http                []webServer
 	httpAddr, httpsAddr string
 	dns                 []*dnsserver.Server
@@ -175,12 +177,13 @@ func (f *Frontend) ListenPeers() error {
 	if address := f.opts.Listeners.Gossip; address != "" {
 		if err := f.mux.Listen(address); err != nil {
 			f.log.Warn("cannot open the gossip port: other nodes must join at the server port", "address", address, "error", err)
+			f.unopened.add("the gossip port at "+address, err, "Free the port or change ports.serf_lan, and restart the node")
 		}
 	}
 	return nil
 }
 
-// StartDNS serves DNS from a source, if that is configured. A port that is in use is logged and does not stop the node.
+// StartDNS serves DNS from a source, if that is configured. A port that is in use is reported and retried.
 // A further call only replaces the source.
 func (f *Frontend) StartDNS(source dnsserver.Source) {
 	o := &f.opts
@@ -192,21 +195,19 @@ func (f *Frontend) StartDNS(source dnsserver.Source) {
 		Options: o.DNS, Address: o.DNSAddress, Domain: o.Domain, Datacenter: o.Datacenter, Source: currentNames{f}, Logger: f.log.Named("dns"), Listen: o.ListenDNS,
 		Ledger: f.Budget(), Gate: f.admit.Gate(), Descriptors: capacity.OpenFiles(), Relays: o.Relays, Metrics: telemetry.Process(),
 	}
+	var closed []string
 	if o.DNSAddress != "" {
-		f.listenDNS(cfg, append([]string{o.DNSAddress}, o.Listeners.DNS...))
+		closed = append([]string{o.DNSAddress}, o.Listeners.DNS...)
 	}
-	f.explainer.Store(dnsserver.NewExplainer(cfg, len(f.dns) > 0))
-}
-
-func (f *Frontend) listenDNS(cfg dnsserver.Config, addresses []string) {
-	for _, cfg.Address = range addresses {
-		dns, err := dnsserver.Start(cfg)
-		if err != nil {
-			cfg.Logger.Error("this node does not serve DNS", "address", cfg.Address, "error", err)
-			continue
+	closed = f.listenDNS(cfg, closed)
+	if len(closed) == 0 {
+		return
+	}
+	f.Every(reopenInterval, func(time.Time) {
+		if len(closed) > 0 {
+			closed = f.listenDNS(cfg, closed)
 		}
-		f.dns = append(f.dns, dns)
-	}
+	})
 }
 
 // Every calls fn immediately and then periodically, in a goroutine that Drain stops. Call it during the start only.
@@ -230,6 +231,7 @@ func (f *Frontend) Every(interval time.Duration, fn func(now time.Time)) {
 // Problems returns the limits that the front end is approaching. It reads memory only.
 func (f *Frontend) Problems(now time.Time) (found []api.Problem) {
 	found = append(found, f.opts.ConfigProblems...)
+	found = append(found, f.unopened.problems()...)
 	if f.opts.HostProblems != nil {
 		found = append(found, f.opts.HostProblems()...)
 	}
