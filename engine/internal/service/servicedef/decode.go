@@ -32,15 +32,24 @@ func isEmpty(v any) bool {
 	return v == nil || v == "" || v == false || v == 0.0 || v == json.Number("0")
 }
 
+// The fields that only responses have. A client may read a service or check, change it, and send all of it back.
+var (
+	echoedOfService = map[origin][]string{inRequest: {"Service", "Datacenter", "ContentHash", "CreateIndex", "ModifyIndex"}}
+	echoedOfCheck   = map[origin][]string{inRequest: {
+		"Node", "Output", "ServiceName", "ServiceTags", "Type", "ExposedPort", "Definition", "CreateIndex", "ModifyIndex", "StatusChangedAt",
+	}}
+)
+
 // decode is json.Unmarshal for the field names and blocks of definitions.
-func decode(b []byte, into any) error {
-	if err := decodeStrictly(b, into); err != nil {
+// It skips the ignored fields of the outermost object.
+func decode(b []byte, into any, ignored ...string) error {
+	if err := decodeStrictly(b, into, ignored); err != nil {
 		return fmt.Errorf("Request decode failed: %w", err) //nolint:staticcheck // Consul's text
 	}
 	return nil
 }
 
-func decodeStrictly(b []byte, into any) error {
+func decodeStrictly(b []byte, into any, ignored []string) error {
 	var tree any
 	in := json.NewDecoder(bytes.NewReader(b))
 	in.UseNumber()
@@ -64,6 +73,7 @@ func decodeStrictly(b []byte, into any) error {
 		}
 		return err
 	}
+	seen.Unused = slices.DeleteFunc(seen.Unused, func(name string) bool { return slices.Contains(ignored, name) })
 	if len(seen.Unused) > 0 {
 		return fmt.Errorf("unknown field %.100q", slices.Min(seen.Unused))
 	}

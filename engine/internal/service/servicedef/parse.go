@@ -84,7 +84,7 @@ func ParseService(b []byte) (Service, error) { return parseService(b, inRequest)
 
 func parseService(b []byte, from origin) (Service, error) {
 	var r serviceRequest
-	if err := decode(b, &r); err != nil {
+	if err := decode(b, &r, echoedOfService[from]...); err != nil {
 		return Service{}, err
 	}
 	if r.joinsMesh() && from == inRequest { // the client would rely on a proxy that does not exist

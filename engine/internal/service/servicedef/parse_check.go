@@ -37,7 +37,7 @@ func ParseCheck(b []byte) (ParsedCheck, error) { return parseCheck(b, inRequest)
 
 func parseCheck(b []byte, from origin) (ParsedCheck, error) {
 	var r checkRequest
-	if err := decode(b, &r); err != nil {
+	if err := decode(b, &r, echoedOfCheck[from]...); err != nil {
 		return ParsedCheck{}, err
 	}
 	c, warnings, err := r.check(from)

@@ -211,3 +211,23 @@ func FuzzParseService(f *testing.F) {
 		}
 	})
 }
+
+func TestRequestMayRepeatAResponse(t *testing.T) {
+	check, _ := json.Marshal(struct {
+		api.HealthCheck
+		TTL string
+	}{api.HealthCheck{CheckID: "c", Name: "c", Type: "ttl", StatusChangedAt: time.Unix(1, 0)}, "1m"})
+	if c, err := ParseCheck(check); err != nil || c.Kind() != TTL {
+		t.Errorf("%s: %+v, %v", check, c, err)
+	}
+	if _, err := parseCheck(check, inFile); err == nil {
+		t.Error("a file may have the fields of a response")
+	}
+	service, _ := json.Marshal(struct {
+		api.NodeService
+		Name, Datacenter, ContentHash string
+	}{api.NodeService{ID: "w1", Service: "web", Port: 80, Weights: defaultWeights}, "web", "dc1", "1f"})
+	if s, err := ParseService(service); err != nil || s.Port != 80 {
+		t.Errorf("%s: %+v, %v", service, s, err)
+	}
+}
