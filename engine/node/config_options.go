@@ -35,7 +35,7 @@ func (c *Config) metricNames() telemetry.Names {
 }
 
 func (c *Config) metricReceivers() telemetry.Receivers {
-	return telemetry.Receivers{StatsD: c.Options.Telemetry.StatsdAddress, Statsite: c.Options.Telemetry.StatsiteAddress}
+	return telemetry.Receivers{StatsD: c.Options.Telemetry.StatsdAddress, Statsite: c.Options.Telemetry.StatsiteAddress, DogStatsD: c.DogStatsD}
 }
 
 // checkTLS returns the source of the certificates for health checks, or nil if they do not use the node's.

@@ -170,6 +170,9 @@ func (n *Node) measure(now time.Time) {
 	report := n.Stores()
 	telemetry.Process().Gauge("peer.departures").Set(float64(len(report.Departures)))
 	n.observe(now, &report)
+	if metrics := telemetry.Process(); metrics.FollowsConsul() {
+		n.measureAutopilot(metrics)
+	}
 	for _, p := range n.partitions {
 		p.Log().Measure(p.Condition())
 		p.hashes.Measure()
@@ -180,6 +183,28 @@ func (n *Node) measure(now time.Time) {
 	if config, err := n.partitions[0].Configuration(); err == nil && n.Gossip() != nil {
 		n.differences.Compare(config, n.Gossip(), now)
 	}
+}
+
+// measureAutopilot sets the gauges of Consul's alerts. Every server has them, so that they also fire without a leader.
+func (n *Node) measureAutopilot(metrics *telemetry.Sink) {
+	first := n.partitions[0]
+	leader := first.LeaderInfo()
+	var servers []contract.Member
+	if leader.Addr != "" {
+		known, _, _ := first.members.Members(context.Background(), contract.Stale) // a stale read neither waits nor fails
+		for _, m := range known.Servers {
+			if !leader.Self { // followers are not notified of volatile fields
+				m.Healthy = m.Alive
+			}
+			servers = append(servers, m)
+		}
+	}
+	metrics.Gauge("server.isLeader").SetBool(leader.Self)
+	metrics.Gauge("autopilot.healthy").SetBool(contract.AllHealthy(servers))
+	metrics.Gauge("autopilot.failure_tolerance").Set(float64(contract.Tolerance(servers)))
+	// Prometheus sees the first election as an increase only if the counters existed before it.
+	metrics.Counter("raft.state.candidate")
+	metrics.Counter("raft.state.leader")
 }
 
 // newSurveyor returns the source of /_status/cluster.

@@ -84,6 +84,18 @@ var catalogue = []Description{
 	{"relay.fallbacks", "counter", nil, "Requests and probes that a client node sent outside its shared connection, because the server did not accept that connection."},
 	{"server.ready", "gauge", perPartition, "1 while this server can serve reads and writes of the partition."},
 
+	// Only for a sink that follows Consul.
+	{"acl.ResolveToken", "sample", nil, "As consul: time for a server to resolve a token, in ms."},
+	{"autopilot.failure_tolerance", "gauge", nil, "As consul: healthy voters that can fail without a loss of quorum."},
+	{"autopilot.healthy", "gauge", nil, "As consul: 1 while a leader exists and all servers are healthy. A follower knows only whether they respond."},
+	{"catalog.deregister", "sample", nil, "As consul: time for a server to serve /v1/catalog/deregister, in ms."},
+	{"catalog.register", "sample", nil, "As consul: time for a server to serve /v1/catalog/register, in ms."},
+	{"dns.domain_query", "sample", []string{"node"}, "As consul: time to serve a DNS query for the cluster's domain, in ms."},
+	{"dns.ptr_query", "sample", []string{"node"}, "As consul: time to serve a reverse DNS query, in ms."},
+	{"kvs.apply", "sample", nil, "As consul: time for a server to serve a write of a key, in ms."},
+	{"server.isLeader", "gauge", nil, "As consul: 1 while this server leads the default partition."},
+	{"txn.apply", "sample", nil, "As consul: time for a server to serve a transaction, in ms."},
+
 	// Leader placement.
 	{"placement.quorum_latency", "gauge", perPartition, "Round-trip time in which this server reaches a majority of the voters, in ms; 0 if unknown."},
 	{"placement.transfers", "counter", []string{"partition", "reason"}, "Leadership transfers from this server, by reason: latency, locality, slow_leader or manual."},

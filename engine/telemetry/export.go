@@ -9,6 +9,7 @@ import (
 	"maps"
 	"net/http"
 	"os"
+	"runtime/debug"
 	runtimemetrics "runtime/metrics"
 	"slices"
 	"strings"
@@ -40,11 +41,8 @@ func (s *Sink) summary(now time.Time, names *Names) metrics.MetricsSummary {
 		Gauges:    []metrics.GaugeValue{}, PrecisionGauges: []metrics.PrecisionGaugeValue{}, Points: []metrics.PointValue{},
 		Counters: []metrics.SampledValue{}, Samples: []metrics.SampledValue{},
 	}
-	for _, m := range s.all() {
-		name, served := names.of(m.name)
-		if !served {
-			continue
-		}
+	for _, m := range s.served(names) {
+		name := m.as
 		labels := make(map[string]string, len(m.labels))
 		for _, l := range m.labels {
 			labels[l.Name] = l.Value
@@ -79,7 +77,7 @@ func (s *Sink) JSON() http.Handler { return s.JSONWith(Names{}) }
 func (s *Sink) JSONWith(names Names) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		summary := s.summary(time.Now(), &names)
-		summary.Gauges = append(summary.Gauges, runtimeGauges(&names)...)
+		summary.Gauges = append(summary.Gauges, s.runtimeGauges(&names)...)
 		b, err := json.Marshal(summary)
 		if err != nil {
 			http.Error(w, err.Error(), http.StatusInternalServerError)
@@ -112,11 +110,16 @@ func (collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
 func (c collector) Collect(ch chan<- prometheus.Metric) {
-	for _, m := range c.s.all() {
-		name, served := c.names.of(m.name)
-		if !served {
-			continue
+	if c.s.FollowsConsul() {
+		names := *c.names
+		names.OmitHostname = true // Prometheus adds the label instance
+		for _, g := range c.s.runtimeGauges(&names) {
+			desc := prometheus.NewDesc(promName(g.Name), "A gauge of the Go runtime.", nil, nil)
+			ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(g.Value))
 		}
+	}
+	for _, m := range c.s.served(c.names) {
+		name := m.as
 		names := make([]string, len(m.labels))
 		values := make([]string, len(m.labels))
 		for i, l := range m.labels {
@@ -132,7 +135,7 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 		case counter:
 			ch <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, sum, values...)
 		default:
-			ch <- prometheus.MustNewConstSummary(desc, count, sum, nil, values...)
+			ch <- prometheus.MustNewConstSummary(desc, count, sum, m.quantiles(time.Now()), values...)
 			if h := m.histogram(name, names, values); h != nil {
 				ch <- h
 			}
@@ -153,12 +156,17 @@ func promName(s string) string {
 
 // runtimeGauges returns the Go runtime's gauges under Consul's names, which include the host name. Reading them does not
 // stop the world.
-func runtimeGauges(names *Names) (all []metrics.GaugeValue) {
+func (s *Sink) runtimeGauges(names *Names) (all []metrics.GaugeValue) {
 	prefix := cmp.Or(names.Prefix, consulPrefix) + "."
 	if host, err := os.Hostname(); err == nil && !names.OmitHostname {
 		prefix += host + "."
 	}
 	prefix += "runtime."
+	if name := prefix + "total_gc_pause_ns"; s.FollowsConsul() && names.includes(name) {
+		var gc debug.GCStats
+		debug.ReadGCStats(&gc)
+		all = append(all, metrics.GaugeValue{Name: name, Value: float32(gc.PauseTotal), DisplayLabels: map[string]string{}})
+	}
 	for _, m := range []struct{ name, source string }{
 		{"alloc_bytes", "/memory/classes/heap/objects:bytes"},
 		{"heap_objects", "/gc/heap/objects:objects"},

@@ -15,10 +15,11 @@ import (
 	metrics "github.com/hashicorp/go-metrics"
 )
 
-// Receivers are the servers that metrics are pushed to, as host:port. Either may be empty.
+// Receivers are the servers that metrics are pushed to, as host:port. Each may be empty.
 type Receivers struct {
-	StatsD   string // over UDP
-	Statsite string // over TCP
+	StatsD    string // over UDP
+	Statsite  string // over TCP
+	DogStatsD DogStatsD
 }
 
 const (
@@ -57,6 +58,9 @@ func (s *Sink) Push(ctx context.Context, to Receivers, names Names, log hclog.Lo
 	if to.Statsite != "" {
 		sink, _ := metrics.NewStatsiteSinkWithLogger(to.Statsite, &complaints{log: log, address: to.Statsite}) // likewise
 		out = append(out, sink)
+	}
+	if to.DogStatsD.Address != "" {
+		out = append(out, startDogSink(ctx, to.DogStatsD, &names, log))
 	}
 	if len(out) > 0 {
 		defer out.Shutdown()
@@ -126,7 +130,7 @@ func (p *pusher) sendGauges(s *Sink) {
 			p.out.SetPrecisionGaugeWithLabels(key, value, m.labels)
 		}
 	}
-	for _, g := range runtimeGauges(&p.names) {
+	for _, g := range s.runtimeGauges(&p.names) {
 		p.out.SetGauge([]string{g.Name}, g.Value)
 	}
 }

@@ -44,6 +44,8 @@ type Sink struct {
 	series map[string]*Series // by id; see bounded.go
 	// tap receives the measurements of samples while Push runs.
 	tap atomic.Pointer[tap]
+	// consul is set by FollowConsul.
+	consul atomic.Bool
 }
 
 var (
@@ -91,6 +93,8 @@ type aggregate struct {
 	count                int
 	sum, sumSq, min, max float64
 	last                 time.Time
+	// kept is a uniform sample of the measurements, if the sink follows Consul. Only the holder of the lock may read it.
+	kept []float64
 }
 
 // Add adds a measurement to a sample, or to a counter.
@@ -112,6 +116,9 @@ func (s *Series) Add(v float64) {
 		a.min, a.max = v, v
 	}
 	a.count++
+	if s.kind == sample && s.sink.FollowsConsul() {
+		a.keep(v)
+	}
 	a.sum += v
 	a.sumSq += v * v
 	a.min, a.max = min(a.min, v), max(a.max, v)
@@ -144,6 +151,10 @@ func (s *Series) rotateLocked(now time.Time) {
 func (s *Series) finished(now time.Time) aggregate {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.finishedLocked(now)
+}
+
+func (s *Series) finishedLocked(now time.Time) aggregate {
 	s.rotateLocked(now)
 	if s.mu.prior.count == 0 {
 		return s.mu.now

@@ -64,6 +64,7 @@ func (f *File) newConfig() *Config {
 		LogConfigFile:       f.LogConfigFile,
 		Definitions:         f.Definitions,
 		NodeMeta:            f.NodeMeta,
+		DogStatsD:           f.DogStatsD,
 		PIDFile:             f.PIDFile,
 		Defaults:            f.Defaults,
 		ScriptChecks:        f.EnableScriptChecks,

@@ -57,6 +57,8 @@ type Config struct {
 	// Unenforced are the security keys that the engine cannot enforce. They are accepted only if the engine listens on
 	// loopback alone.
 	Unenforced []Unenforced
+	// DogStatsD is zero unless metrics are sent there.
+	DogStatsD DogStatsD `json:",omitzero"`
 	// Exposed lists the listeners that only Input.AcceptExposure permits.
 	Exposed []Exposure `json:",omitempty"`
 	// Misspelled are unknown keys in or near the blocks that protect data or restrict access. Earlier releases ignored

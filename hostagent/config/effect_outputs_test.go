@@ -68,11 +68,12 @@ func (l *lab) listenStatsite() (address string, received view) {
 func observeOutputs(l *lab) {
 	statsd, fromServer := l.listenStatsD()
 	statsite, fromClient := l.listenStatsite()
+	dog, tagged := l.listenStatsD()
 	s, c := l.newEngine(), l.newEngine()
 	s.start(fmt.Sprintf(`node_name = "s" log_json = true log_file = "$DIR/data/s.log" log_rotate_bytes = 1 log_rotate_max_files = 2
 		telemetry { statsd_address = %q prefix_filter = ["-consul.runtime"] disable_hostname = true }`, statsd))
 	c.start(fmt.Sprintf(`server = false node_name = "c" retry_join = ["%s:$SERVER"] log_file = "$DIR/data/logs/" log_rotate_duration = "1ms"
-		telemetry { statsite_address = %q metrics_prefix = "edge" }`, s.ip, statsite))
+		telemetry { statsite_address = %q metrics_prefix = "edge" dogstatsd_addr = %q dogstatsd_tags = ["env:test"] }`, s.ip, statsite, dog))
 	s.ready()
 	c.ready()
 
@@ -88,5 +89,8 @@ func observeOutputs(l *lab) {
 	s.shows("telemetry.statsd_address", written, `^200 true\s*true$`)
 	counted := func() string { return c.put("/v1/kv/k", "v")() + fromServer() } // a datagram may be lost
 	s.await(counted, regexp.QuoteMeta("consul.raft.apply:")+`[\d.]+\|c`)
+	c.shows("telemetry.dogstatsd_addr", tagged, `edge\.runtime\.num_goroutines:[\d.]+\|g`)
+	timed := func() string { return c.put("/v1/kv/k", "v")() + tagged() }
+	c.shows("telemetry.dogstatsd_tags", timed, `edge\.http\.request:[\d.]+\|ms\|#env:test,kind:kv_write`)
 	c.shows("telemetry.statsite_address", fromClient, `edge\.\S+\.runtime\.num_goroutines:[\d.]+\|g`)
 }

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
@@ -68,7 +69,7 @@ listed below, such as -ui and -syslog, are accepted without effect. Keys:
   http_config { block_endpoints, allow_write_http_from, use_cache }
   backup { destination = "file:///DIR"|"gs://BUCKET/PREFIX"|"s3://BUCKET/PREFIX", interval, retain_count,
     retain_age, credentials_file, recipients }   scheduled backups
-  log_level, log_config_file
+  log_level, log_config_file, telemetry { dogstatsd_addr, dogstatsd_tags }
   leave_on_terminate, skip_leave_on_interrupt, leave_on_interrupt, rejoin_after_leave   see below
   encrypt                            the gossip key
 
@@ -114,6 +115,9 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	}
 	if err := checkSystem(runtime.GOOS, c); err != nil {
 		return err
+	}
+	if env.Profile.Has(profile.ConsulMetrics) {
+		telemetry.Process().FollowConsul()
 	}
 	listed := c
 	c = chooseName(c)

@@ -60,7 +60,8 @@ func startHoldfast(t *testing.T, config string) *server {
 	return startServer(t, "holdfast", fmt.Sprintf("serf_lan = %d", freeport.GetOne(t)), config)
 }
 
-func startServer(t *testing.T, name, ports, config string) *server {
+// startServer starts a program. If options precede the command, Holdfast also runs the command agent.
+func startServer(t *testing.T, name, ports, config string, options ...string) *server {
 	t.Helper()
 	path, p := program(t, name), freeport.GetN(t, 3)
 	if name == "consul" && !isOldConsul(t) {
@@ -81,8 +82,8 @@ server = %d
 }
 %s`, t.TempDir(), p[0], p[1], p[2], ports, config))
 	s := &server{http: fmt.Sprintf("127.0.0.1:%d", p[0]), dns: fmt.Sprintf("127.0.0.1:%d", p[1]), configDir: t.TempDir()}
-	if name == "consul" {
-		s.process = background(t, command(path, "agent", "-config-file", file, "-config-dir", s.configDir))
+	if name == "consul" || len(options) > 0 {
+		s.process = background(t, command(path, append(options, "agent", "-config-file", file, "-config-dir", s.configDir)...))
 	} else {
 		s.process = startEngine(t, file, "-config-dir", s.configDir)
 	}

@@ -11,6 +11,7 @@ const (
 	AgentIsEngine Trait = iota
 	AcceptsExposure
 	AnnouncesStart
+	ConsulMetrics
 	ConsulVariables
 	ConsulFlags
 	ConsulVersion
@@ -42,6 +43,7 @@ var Table = [traits]Row{
 		"Are [accepted and reported](#listeners-without-tls) if the configuration calls for them",
 	},
 	AnnouncesStart:  {"A started engine", "Logs its addresses", "Also logs `Consul agent running!`, which test libraries wait for"},
+	ConsulMetrics:   {"Metrics", "Holdfast's, without a prefix", "Also [Consul's key metrics](metrics.md#under-the-name-consul), with its prefix and quantiles"},
 	ConsulVariables: {"Environment variables", "`HOLDFAST_HTTP_ADDR` and the like", "`CONSUL_HTTP_ADDR` and the like take precedence"},
 	ConsulFlags: {
 		"Flags", "No flag of a client command takes a token itself",

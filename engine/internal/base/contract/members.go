@@ -6,11 +6,13 @@ package contract
 import (
 	"net"
 	"net/netip"
+	"slices"
 	"strconv"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // Members are the servers of a partition, as its leader sees them.
@@ -44,6 +46,25 @@ type Member struct {
 	Since               time.Time
 	Silent              time.Duration // since its latest acknowledgement
 	LastTerm, LastIndex uint64        // of its log; 0 if the leader does not know them yet
+}
+
+// Tolerance returns the number of healthy voters that can fail without losing quorum.
+func Tolerance(all []Member) int {
+	voters, healthy := 0, 0
+	for _, m := range all {
+		if m.Voter {
+			voters++
+			if m.Healthy {
+				healthy++
+			}
+		}
+	}
+	return health.FailureTolerance(voters, healthy)
+}
+
+// AllHealthy reports whether servers are known, and all are healthy.
+func AllHealthy(all []Member) bool {
+	return len(all) > 0 && !slices.ContainsFunc(all, func(m Member) bool { return !m.Healthy })
 }
 
 // SerfHealth is the ID of the health check that reports whether a node is alive.

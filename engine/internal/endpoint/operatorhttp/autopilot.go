@@ -21,26 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
-
-// tolerance returns the number of healthy voters that can fail without losing quorum.
-func tolerance(all []contract.Member) int {
-	voters, healthy := 0, 0
-	for _, m := range all {
-		if m.Voter {
-			voters++
-			if m.Healthy {
-				healthy++
-			}
-		}
-	}
-	return health.FailureTolerance(voters, healthy)
-}
-
-func allHealthy(all []contract.Member) bool {
-	return len(all) > 0 && !slices.ContainsFunc(all, func(m contract.Member) bool { return !m.Healthy })
-}
 
 func serfStatus(m *contract.Member) string {
 	if m.Alive {
@@ -68,7 +49,7 @@ func (e *Endpoints) AutopilotHealth(w http.ResponseWriter, r *http.Request, p *r
 		Healthy          bool
 		FailureTolerance int
 		Servers          []server
-	}{allHealthy(all.Servers), tolerance(all.Servers), []server{}}
+	}{contract.AllHealthy(all.Servers), contract.Tolerance(all.Servers), []server{}}
 	for i := range all.Servers {
 		m := &all.Servers[i]
 		answer.Servers = append(answer.Servers, server{
@@ -106,7 +87,7 @@ func (e *Endpoints) AutopilotState(w http.ResponseWriter, r *http.Request, p *re
 		Servers                                      map[string]server
 		Leader                                       string
 		Voters                                       []string
-	}{allHealthy(all.Servers), tolerance(all.Servers), tolerance(all.Servers), map[string]server{}, e.shownID(r, all.Servers, all.Leader), []string{}}
+	}{contract.AllHealthy(all.Servers), contract.Tolerance(all.Servers), contract.Tolerance(all.Servers), map[string]server{}, e.shownID(r, all.Servers, all.Leader), []string{}}
 	for i := range all.Servers {
 		m := &all.Servers[i]
 		id, status := e.shownID(r, all.Servers, m.ID), "non-voter"

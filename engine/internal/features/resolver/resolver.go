@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -175,6 +176,7 @@ func (a *Resolver) usableMode(ctx context.Context) (accessMode, error) {
 // Who implements httpapi.Access. An unknown token may be new, so it is looked up again in a state as recent as the
 // leader's. The owner token does not depend on the state.
 func (a *Resolver) Who(ctx context.Context, secret string) (*acl.Identity, error) {
+	defer telemetry.Process().ConsulTimer("acl.ResolveToken").Stop()
 	m, unusable := a.usableMode(ctx)
 	if unusable == nil {
 		if !m.on { // the node has just caught up

@@ -56,3 +56,21 @@ func newCounters(metrics *telemetry.Sink) (c counters) {
 	}
 	return c
 }
+
+// consulTimer starts Consul's sample for a query. Queries for the recursors have none.
+func (s *Server) consulTimer(query *dns.Msg) telemetry.Timer {
+	if !s.cfg.Metrics.FollowsConsul() || len(query.Question) == 0 {
+		return telemetry.Timer{}
+	}
+	name := query.Question[0].Name
+	node := telemetry.Label{Name: "node", Value: s.cfg.Node}
+	for _, domain := range s.domains {
+		if dns.IsSubDomain(domain, name) {
+			return s.cfg.Metrics.ConsulTimer("dns.domain_query", node)
+		}
+	}
+	if dns.IsSubDomain("arpa.", name) {
+		return s.cfg.Metrics.ConsulTimer("dns.ptr_query", node)
+	}
+	return telemetry.Timer{}
+}

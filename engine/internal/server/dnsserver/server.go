@@ -38,6 +38,8 @@ type Config struct {
 	Ledger *budget.Ledger
 	// Metrics counts the queries. It may be nil.
 	Metrics *telemetry.Sink
+	// Node labels the samples that Consul has.
+	Node string
 	// Gate is where large responses take turns. It may be nil.
 	Gate *cpugate.Gate
 	// Descriptors is the process's limit of open files, or 0 if it has none.
@@ -130,6 +132,7 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 		s.counted[outcomeDropped].Add(1)
 		return // the client retries
 	}
+	defer s.consulTimer(query).Stop()
 	t := &turn{ctx: ctx, server: s, client: client}
 	defer t.end()
 	m := s.respond(withTurn(ctx, t), query, w.RemoteAddr().Network())

@@ -193,7 +193,7 @@ func (f *Frontend) StartDNS(source dnsserver.Source) {
 	}
 	cfg := dnsserver.Config{
 		Options: o.DNS, Address: o.DNSAddress, Domain: o.Domain, Datacenter: o.Datacenter, Source: currentNames{f}, Logger: f.log.Named("dns"), Listen: o.ListenDNS,
-		Ledger: f.Budget(), Gate: f.admit.Gate(), Descriptors: capacity.OpenFiles(), Relays: o.Relays, Metrics: telemetry.Process(),
+		Ledger: f.Budget(), Gate: f.admit.Gate(), Descriptors: capacity.OpenFiles(), Relays: o.Relays, Metrics: telemetry.Process(), Node: o.Node,
 	}
 	var closed []string
 	if o.DNSAddress != "" {
