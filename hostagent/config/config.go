@@ -59,6 +59,8 @@ type Config struct {
 	Unenforced []Unenforced
 	// DogStatsD is zero unless metrics are sent there.
 	DogStatsD DogStatsD `json:",omitzero"`
+	// Unfederated is the result of Source.Unfederated, if the caller adds it.
+	Unfederated []Unfederated `json:",omitempty"`
 	// Exposed lists the listeners that only Input.AcceptExposure permits.
 	Exposed []Exposure `json:",omitempty"`
 	// Misspelled are unknown keys in or near the blocks that protect data or restrict access. Earlier releases ignored

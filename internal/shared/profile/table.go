@@ -12,6 +12,7 @@ const (
 	AcceptsExposure
 	AnnouncesStart
 	ConsulMetrics
+	ReportsFederation
 	ConsulVariables
 	ConsulFlags
 	ConsulVersion
@@ -42,8 +43,12 @@ var Table = [traits]Row{
 		"Listeners without TLS beyond loopback", "Need `allow_plaintext`. An `acl` block needs TLS on such a server port",
 		"Are [accepted and reported](#listeners-without-tls) if the configuration calls for them",
 	},
-	AnnouncesStart:  {"A started engine", "Logs its addresses", "Also logs `Consul agent running!`, which test libraries wait for"},
-	ConsulMetrics:   {"Metrics", "Holdfast's, without a prefix", "Also [Consul's key metrics](metrics.md#under-the-name-consul), with its prefix and quantiles"},
+	AnnouncesStart: {"A started engine", "Logs its addresses", "Also logs `Consul agent running!`, which test libraries wait for"},
+	ConsulMetrics:  {"Metrics", "Holdfast's, without a prefix", "Also [Consul's key metrics](metrics.md#under-the-name-consul), with its prefix and quantiles"},
+	ReportsFederation: {
+		"`retry_join_wan` without [`other_datacenters`](configuration.md#other-datacenters), and ACLs with another `primary_datacenter`",
+		"Are logged as ignored", "Are also problems in the status of a server, because they neither connect datacenters nor replicate tokens",
+	},
 	ConsulVariables: {"Environment variables", "`HOLDFAST_HTTP_ADDR` and the like", "`CONSUL_HTTP_ADDR` and the like take precedence"},
 	ConsulFlags: {
 		"Flags", "No flag of a client command takes a token itself",
