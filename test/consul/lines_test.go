@@ -87,8 +87,8 @@ var lineFiles = map[string]string{
 var (
 	choiceRE    = regexp.MustCompile(`\{[^}]*\}`)
 	printedIDRE = regexp.MustCompile(`(?m)^ID: +(\S+)`)
-	// volatileRE matches what also differs between two clusters of Consul, and hidden secrets.
-	volatileRE = regexp.MustCompile(`(?m)((?:Index"?:?|Time:|Hash:) +)\S.*$|[0-9a-f]{8}-[0-9a-f-]{27}|<hidden>|(127\.0\.0\.1:)\d+|\b1\.2\d\.\d\b`)
+	// volatileRE matches what also differs between two clusters of Consul, hidden secrets and MinQuorum.
+	volatileRE = regexp.MustCompile(`(?m)((?:Index"?:?|Time:|Hash:|MinQuorum =) +)\S.*$|[0-9a-f]{8}-[0-9a-f-]{27}|<hidden>|(127\.0\.0\.1:)\d+|\b1\.2\d\.\d\b`)
 	lineEndRE  = regexp.MustCompile(`(?m) +$`)
 )
 
