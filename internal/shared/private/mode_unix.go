@@ -29,11 +29,11 @@ func Command(path string, perm fs.FileMode) string { return fmt.Sprintf("chmod %
 func Provided(info fs.FileInfo) bool {
 	stat, ok := info.Sys().(*syscall.Stat_t)
 	groups, _ := os.Getgroups() // without them, only the primary group counts
-	return ok && provided(int(stat.Uid), int(stat.Gid), os.Geteuid(), append(groups, os.Getegid()))
+	return ok && provided(info.Mode(), int(stat.Uid), int(stat.Gid), os.Geteuid(), append(groups, os.Getegid()))
 }
 
-func provided(owner, group, user int, groups []int) bool {
-	if user == 0 && group == 0 { // every file that root creates has this group, so it shows no intent
+func provided(mode fs.FileMode, owner, group, user int, groups []int) bool {
+	if user == 0 && group == 0 && mode&0o200 != 0 { // root has created it with a lax umask; a mounted secret is read-only
 		return false
 	}
 	return owner == 0 && slices.Contains(groups, group)
