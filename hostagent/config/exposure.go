@@ -17,11 +17,18 @@ func (f *File) mayExpose(key string) bool {
 		return *f.AllowPlaintext
 	}
 	// With Holdfast's defaults, client_addr of such a node applies only to HTTPS. Another name of the program must not
-	// extend it to plain text. certs_dir marks a file that was written for Holdfast, whose ACLs may be a cluster setting.
-	if key == "client_addr" && f.secured() && (f.denies() || f.CertsDir != "") {
+	// extend it to plain text.
+	if key == "client_addr" && (f.secured() || f.httpsOnly()) && !f.explicitlyOpen() {
 		return false
 	}
 	return f.AcceptExposure
+}
+
+// explicitlyOpen reports whether the file rules out default deny, which may otherwise be a cluster setting or be set only on
+// the servers. certs_dir marks a file that was written for Holdfast, and so rules out nothing.
+func (f *File) explicitlyOpen() bool {
+	disabled := f.ACL.Enabled != nil && !*f.ACL.Enabled
+	return f.CertsDir == "" && (disabled || f.ACL.DefaultPolicy == "allow")
 }
 
 // expose records a listener that mayExpose has permitted.

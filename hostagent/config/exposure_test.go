@@ -13,6 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
+const ownFiles = ` ca_file = "/ca" cert_file = "/crt" key_file = "/key" `
+
 const denyByDefault = ` acl { enabled = true default_policy = "deny" } `
 
 func acceptingFile(t *testing.T, texts ...string) *File {
@@ -33,6 +35,8 @@ func TestExposure(t *testing.T) {
 			{text: bind + denyByDefault, exposed: "the server port at 10.0.0.1"},
 			{text: `client_addr = "0.0.0.0"` + denyByDefault, exposed: "HTTP at 0.0.0.0, DNS at 0.0.0.0"},
 			{text: bind + `certs_dir = "/c" addresses { http = "0.0.0.0" }` + denyByDefault, exposed: "HTTP at 0.0.0.0"},
+			{text: bind + ownFiles + `client_addr = "0.0.0.0" acl { enabled = false }`, exposed: "HTTP at 0.0.0.0, DNS at 0.0.0.0"},
+			{text: bind + ownFiles + `client_addr = "0.0.0.0" acl { enabled = true default_policy = "allow" }`, exposed: "HTTP at 0.0.0.0, DNS at 0.0.0.0"},
 			{text: bind + `allow_plaintext = true` + denyByDefault},
 			{text: bind + `allow_plaintext = false`, refused: "bind_addr"},
 			{text: bind + `verify_incoming = true`, refused: "verify_incoming"},
@@ -74,15 +78,24 @@ func TestServerPortFollowsUnrestrictedHTTP(t *testing.T) {
 	}
 }
 
-// A node with TLS and default deny is refused or configured exactly as it is without AcceptExposure.
+// A node with TLS whose cluster may deny by default is refused or configured exactly as it is without AcceptExposure.
 func TestSecuredNodeIsNoLessStrict(t *testing.T) {
-	for _, role := range []string{`server = true bootstrap_expect = 3`, `server = false`} {
-		for _, certs := range []string{`certs_dir = "/c"`, `ca_file = "/ca" cert_file = "/crt" key_file = "/key"`} {
+	const (
+		joins  = `bind_addr = "10.0.0.1" retry_join = ["10.0.0.2"] `
+		server = joins + `verify_incoming = true server = true bootstrap_expect = 3 `
+		client = joins + `verify_incoming = true server = false `
+	)
+	for _, node := range []string{
+		server + `certs_dir = "/c"`, server + ownFiles, client + `certs_dir = "/c"`, client + ownFiles,
+		joins + `ca_file = "/ca" auto_encrypt { tls = true }`,
+		`bind_addr = "127.0.0.1" ports { https = 8501 } tls { https { cert_file = "/crt" key_file = "/key" } }`,
+	} {
+		for _, acl := range []string{denyByDefault, `acl { enabled = true }`, ``} {
 			for _, more := range []string{
 				``, `ports { https = 8501 }`, `client_addr = "0.0.0.0"`, `client_addr = "10.0.0.1" ports { http = -1 }`,
 				`client_addr = "0.0.0.0" ports { http = -1 dns = -1 https = 8501 }`, `ca_path = "/cas"`,
 			} {
-				texts := []string{`bind_addr = "10.0.0.1" retry_join = ["10.0.0.2"] verify_incoming = true`, denyByDefault, role, certs, more}
+				texts := []string{node, acl, more}
 				want, refusal := configOf(ConsulDefaults, texts...)
 				got, err := acceptingFile(t, texts...).Config()
 				if (err == nil) != (refusal == nil) {
