@@ -34,12 +34,12 @@ func leadingSlashNote(key string) string {
 // keyOf returns the key or prefix that an argument names.
 func keyOf(env *command.Env, arg string) string {
 	if env.Profile.Has(profile.KeyPaths) {
-		return strings.TrimLeft(arg, "/")
+		return strings.TrimPrefix(strings.TrimPrefix(arg, "/"), "/") // Consul's command removes one, and its client another
 	}
 	return arg
 }
 
-// checkNewKey refuses a key that keyOf could not name.
+// checkNewKey refuses a key that keyOf would change.
 func checkNewKey(env *command.Env, key string) error {
 	if keyOf(env, key) != key {
 		return command.Usage("the key %q must not start with a slash", key)

@@ -71,7 +71,7 @@ var Table = [traits]Row{
 	},
 	KeyPaths: {
 		"A leading slash in a key", "Is part of the key",
-		"`kv get`, `kv delete`, `kv export`, `lock` and `watch` remove it. `kv put` and `kv import` refuse it",
+		"`kv get`, `kv delete`, `kv export`, `lock` and `watch` remove up to two. `kv put` and `kv import` refuse it",
 	},
 	KeyFolders:         {"`kv get -keys`", "Lists all keys with the prefix", "Stops at the next slash, unless `-recurse` or `-separator` is set"},
 	AlwaysInShell:      {"The command of `lock` or `watch`", "Runs in a shell if it is one argument", "Its arguments are joined and run in a shell, unless `-shell=false` is set"},
