@@ -142,7 +142,7 @@ func (d *draft) addition(s *Source, e *agentapi.Error) Change {
 	f := s.File
 	u, unenforced := errors.AsType[*unenforcedError](e)
 	switch {
-	case errors.Is(e, errPlaintext):
+	case errors.Is(e, errPlaintext) && f.AllowPlaintext == nil: // only an operator may revoke an explicit false
 		return Change{Add: "allow_plaintext = true", Next: "As in Consul, other machines can then connect without TLS: restrict the ports with a firewall."}
 	case unenforced && u.Key == "acl" && f.ACL.Enabled == nil && f.isClient():
 		return Change{Add: "acl { enabled = true }", Next: "This makes the client node use its tokens, and does not change the cluster."}
