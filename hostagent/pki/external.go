@@ -126,8 +126,12 @@ func hasExternalIssuer(leaf *x509.Certificate, cas []*x509.Certificate) bool {
 }
 
 // Load is like the function Load, but also accepts external CAs and their certificates. The certificate file may have
-// intermediates after the leaf, and the key may be RSA, ECDSA or Ed25519.
+// intermediates after the leaf, and the key may be RSA, ECDSA or Ed25519. If root provides the key, our group may read it.
 func (s Scope) Load(p Paths, want Identity, now time.Time) (*Bundle, error) {
+	return s.load(p, suppliedKey, want, now)
+}
+
+func (s Scope) load(p Paths, keyKind fileKind, want Identity, now time.Time) (*Bundle, error) {
 	if err := p.checkDirs(); err != nil {
 		return nil, err
 	}
@@ -140,13 +144,13 @@ func (s Scope) Load(p Paths, want Identity, now time.Time) (*Bundle, error) {
 		return nil, err
 	}
 	if !hasExternalIssuer(chain[0], trust.CAs) {
-		b, err := loadOwn(p, trust, chain[0], want, now)
+		b, err := loadOwn(p, keyKind, trust, chain[0], want, now)
 		if err == nil {
 			b.scope = s
 		}
 		return b, err
 	}
-	key, err := read(p.Key, true)
+	key, err := read(p.Key, keyKind)
 	if err != nil {
 		return nil, err
 	}
@@ -202,7 +206,7 @@ func loadHTTPS(p Paths, now time.Time) (_ *Bundle, err error) {
 	if err != nil {
 		return nil, err
 	}
-	key, err := read(p.Key, true)
+	key, err := read(p.Key, suppliedKey)
 	if err != nil {
 		return nil, err
 	}

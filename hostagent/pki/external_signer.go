@@ -20,7 +20,7 @@ type ExternalCA struct {
 // OpenCA returns the external one of cas whose key is in a file, as unencrypted PEM. The error for a missing file wraps
 // fs.ErrNotExist.
 func (s Scope) OpenCA(keyFile string, cas []*x509.Certificate) (*ExternalCA, error) {
-	text, err := read(keyFile, true)
+	text, err := read(keyFile, secretFile)
 	if err != nil {
 		return nil, err
 	}

@@ -128,7 +128,7 @@ func encodeKey(key *ecdsa.PrivateKey) ([]byte, error) {
 
 // ReadRequest reads a certificate signing request.
 func ReadRequest(path string) (der []byte, err error) {
-	b, err := read(path, false)
+	b, err := read(path, publicFile)
 	if err != nil {
 		return nil, err
 	}
@@ -141,7 +141,7 @@ func ReadRequest(path string) (der []byte, err error) {
 
 // ReadCerts reads the certificates in a file, which must contain at least one.
 func ReadCerts(path string) ([]*x509.Certificate, error) {
-	b, err := read(path, false)
+	b, err := read(path, publicFile)
 	if err != nil {
 		return nil, err
 	}
@@ -174,8 +174,10 @@ func parseCerts(b []byte) (certs []*x509.Certificate, err error) {
 }
 
 // ReadKey reads a private key. It refuses a file that other users can access.
-func ReadKey(path string) (*ecdsa.PrivateKey, error) {
-	b, err := read(path, true)
+func ReadKey(path string) (*ecdsa.PrivateKey, error) { return readKey(path, secretFile) }
+
+func readKey(path string, kind fileKind) (*ecdsa.PrivateKey, error) {
+	b, err := read(path, kind)
 	if err != nil {
 		return nil, err
 	}
@@ -211,9 +213,18 @@ func parseKey(b []byte) (*ecdsa.PrivateKey, error) {
 	return nil, fmt.Errorf("it is a %T", key)
 }
 
-// read reads a file that only its owner can write and, if secret is true, that only its owner can read. It checks the
+// A fileKind determines who may be able to read a file.
+type fileKind int
+
+const (
+	publicFile  fileKind = iota // everyone
+	secretFile                  // its owner
+	suppliedKey                 // also our group, if root provides the file
+)
+
+// read reads a file that only its owner can write, and that has no more readers than its kind allows. It checks the
 // mode of the opened file, not of the path.
-func read(path string, secret bool) ([]byte, error) {
+func read(path string, kind fileKind) ([]byte, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, &Refusal{File: path, Field: "the file", Have: "missing", Want: "there",
@@ -231,11 +242,12 @@ func read(path string, secret bool) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	secret := kind != publicFile
 	forbidden, want := fs.FileMode(0o022), "writable only by its owner"
 	if secret {
 		forbidden, want = 0o077, "0600, readable only by its owner"
 	}
-	if private.Provided(fi) {
+	if kind == suppliedKey && private.Provided(fi) {
 		forbidden &^= 0o040 // our group may read a file of root
 	}
 	if mode&forbidden != 0 {

@@ -425,7 +425,7 @@ func (k *Keyring) recordLocked() (keyringRecord, error) {
 	if !Exists(path) {
 		return rec, nil
 	}
-	b, err := read(path, true)
+	b, err := read(path, secretFile)
 	if err != nil {
 		return rec, err
 	}

@@ -43,12 +43,12 @@ func (k *Keyring) filesLocked() (f Files, err error) {
 	if !k.IsExternal() {
 		p := k.dir.Node()
 		var errs [3]error
-		f.CA, errs[0] = read(p.CA, false)
-		f.Cert, errs[1] = read(p.Cert, false)
-		f.Key, errs[2] = read(p.Key, true)
+		f.CA, errs[0] = read(p.CA, publicFile)
+		f.Cert, errs[1] = read(p.Cert, publicFile)
+		f.Key, errs[2] = read(p.Key, secretFile)
 		return f, errors.Join(errs[:]...)
 	}
-	text, err := read(k.dir.external(), true)
+	text, err := read(k.dir.external(), secretFile)
 	if err != nil {
 		return f, err
 	}

@@ -40,7 +40,7 @@ func Load(p Paths, want Identity, now time.Time) (*Bundle, error) {
 	if _, err := LoadCAs(p.CA, want.Cluster, now); err != nil {
 		return nil, cmp.Or(p.checkDirs(), err)
 	}
-	return Scope{}.Load(p, want, now)
+	return Scope{}.load(p, secretFile, want, now)
 }
 
 func (p Paths) checkDirs() error {
@@ -54,7 +54,11 @@ func (p Paths) Faults() (all []error) {
 		if path == "" {
 			continue
 		}
-		if _, err := read(path, path == p.Key); err != nil {
+		kind := publicFile
+		if path == p.Key {
+			kind = suppliedKey
+		}
+		if _, err := read(path, kind); err != nil {
 			all = append(all, err)
 		}
 	}
@@ -62,8 +66,8 @@ func (p Paths) Faults() (all []error) {
 }
 
 // loadOwn checks a certificate of the cluster's own CA.
-func loadOwn(p Paths, trust Trust, leaf *x509.Certificate, want Identity, now time.Time) (*Bundle, error) {
-	key, err := ReadKey(p.Key)
+func loadOwn(p Paths, keyKind fileKind, trust Trust, leaf *x509.Certificate, want Identity, now time.Time) (*Bundle, error) {
+	key, err := readKey(p.Key, keyKind)
 	if err != nil {
 		return nil, err
 	}

@@ -45,7 +45,7 @@ func ensureHostKey(fsys vfs.FS, path string) (*HostKey, error) {
 
 // OpenHostKey opens the host key at path.
 func OpenHostKey(path string) (*HostKey, error) {
-	b, err := read(path, true)
+	b, err := read(path, secretFile)
 	if err != nil {
 		return nil, err
 	}
@@ -111,7 +111,7 @@ func OpenCA(caCert, caKey, hostKey string, now time.Time) (*CA, error) {
 	if err != nil {
 		return nil, err
 	}
-	sealed, err := read(caKey, true)
+	sealed, err := read(caKey, secretFile)
 	if err != nil {
 		return nil, err
 	}
