@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/hostaddr"
 )
 
 const ownFiles = ` ca_file = "/ca" cert_file = "/crt" key_file = "/key" `
@@ -105,6 +106,29 @@ func TestSecuredNodeIsNoLessStrict(t *testing.T) {
 					t.Errorf("%q: %s", texts, diff)
 				}
 			}
+		}
+	}
+}
+
+func TestDefaultRouteMovesNoListener(t *testing.T) {
+	for _, tc := range []struct {
+		key, bind string
+		follows   bool
+	}{
+		{"bind_addr", "", false},
+		{"client_addr", "0.0.0.0", false},
+		{"addresses.http", "0.0.0.0", false},
+		{"advertise_addr", "172.17.0.1", false},
+		{"advertise_addr", "0.0.0.0", true},
+	} {
+		f := File{BindAddr: tc.bind}
+		follows := false
+		_, err := f.expandAddress(tc.key, "{{ GetPrivateIP }}", func() (hostaddr.Host, error) {
+			follows = true
+			return hostaddr.Host{}, nil
+		})
+		if err != nil || follows != tc.follows {
+			t.Errorf("%+v: got %t, %v", tc, follows, err)
 		}
 	}
 }

@@ -13,6 +13,8 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/hashicorp/go-sockaddr/template"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/hostaddr"
 )
@@ -307,7 +309,7 @@ func (f *File) findAddresses(*Config) error {
 		if !strings.Contains(*t.address, "{{") {
 			continue
 		}
-		found, err := expandAddress(*t.address)
+		found, err := f.expandAddress(t.key, *t.address, hostaddr.Read)
 		found = strings.TrimSpace(found)
 		if i >= firstJoin && (err != nil || found == "" || strings.Contains(found, " ")) {
 			return refuseJoin(joinFault(i-firstJoin, "its template does not result in one address")) // err and found would repeat the entry
@@ -323,12 +325,18 @@ func (f *File) findAddresses(*Config) error {
 	return f.findRecursors()
 }
 
-func expandAddress(template string) (string, error) {
-	host, err := hostaddr.Read()
+// expandAddress executes the template of a key. Only the advertised address of a node that binds no specific one follows the
+// kernel's default route. The others keep the library's result, so that an upgrade moves no listener to another network.
+func (f *File) expandAddress(key, text string, readHost func() (hostaddr.Host, error)) (string, error) {
+	specific := f.BindAddr != "" && !unspecified(strings.Trim(f.BindAddr, "[]"))
+	if key != "advertise_addr" || specific {
+		return template.Parse(text)
+	}
+	host, err := readHost()
 	if err != nil {
 		return "", err
 	}
-	return host.Expand(template)
+	return host.Expand(text)
 }
 
 // findRecursors resolves the templates in recursors, each of which may result in any number of addresses.
@@ -339,7 +347,7 @@ func (f *File) findRecursors() error {
 			all = append(all, entry)
 			continue
 		}
-		found, err := expandAddress(entry)
+		found, err := template.Parse(entry)
 		if err != nil {
 			return refuse("recursors", entry, err.Error(), "Specify the address of a DNS server.")
 		}

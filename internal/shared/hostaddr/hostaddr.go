@@ -34,12 +34,11 @@ func Read() (Host, error) {
 	return Host{Addresses: all, Default: defaultInterface()}, nil
 }
 
-// Advertised returns the private address of a node that listens at bind, which is 0.0.0.0 or ::. It prefers the family of
-// bind, and then the interface of the default route. It fails unless that leaves one address.
+// Advertised returns the private address of a node that listens at bind, which is 0.0.0.0 or ::. It prefers the interface of
+// the default route, and then the family of bind. It fails unless that leaves one address.
 func (h Host) Advertised(bind string) (string, error) {
-	found := h.private()
+	found := prefer(h.private(), h.isDefault)
 	found = prefer(found, func(a sockaddr.IfAddr) bool { return strings.Contains(ipOf(a), ":") == strings.Contains(bind, ":") })
-	found = prefer(found, h.isDefault)
 	var ips []string
 	for _, a := range found {
 		ips = append(ips, ipOf(a))

@@ -27,6 +27,7 @@ func TestAdvertised(t *testing.T) {
 	for _, tc := range []struct{ host, bind, want string }{
 		{withBridge, "0.0.0.0", "10.128.0.5"},
 		{withBridge, "::", "fd00::5"},
+		{"docker0=172.17.0.1/16 eth0=fd00::5/64", "0.0.0.0", "fd00::5"},
 		{"eth0=10.0.0.1/8", "::", "10.0.0.1"},
 		{"eth0=11.0.0.1/8 eth1=10.0.0.1/8", "0.0.0.0", "10.0.0.1"},
 		{"eth1=10.0.0.1/8 eth2=192.168.0.1/24", "0.0.0.0", ""},
