@@ -86,15 +86,15 @@ var catalogue = []Description{
 
 	// Only for a sink that follows Consul.
 	{"acl.ResolveToken", "sample", nil, "As consul: time for a server to resolve a token, in ms."},
-	{"autopilot.failure_tolerance", "gauge", nil, "As consul: healthy voters that can fail without a loss of quorum."},
+	{"autopilot.failure_tolerance", "gauge", nil, "As consul: healthy voters that can fail without a loss of quorum. A follower knows only whether they respond."},
 	{"autopilot.healthy", "gauge", nil, "As consul: 1 while a leader exists and all servers are healthy. A follower knows only whether they respond."},
-	{"catalog.deregister", "sample", nil, "As consul: time for a server to serve /v1/catalog/deregister, in ms."},
-	{"catalog.register", "sample", nil, "As consul: time for a server to serve /v1/catalog/register, in ms."},
+	{"catalog.deregister", "sample", nil, "As consul: time for a server to apply a successful /v1/catalog/deregister, in ms."},
+	{"catalog.register", "sample", nil, "As consul: time for a server to apply a successful /v1/catalog/register, in ms."},
 	{"dns.domain_query", "sample", []string{"node"}, "As consul: time to serve a DNS query for the cluster's domain, in ms."},
 	{"dns.ptr_query", "sample", []string{"node"}, "As consul: time to serve a reverse DNS query, in ms."},
-	{"kvs.apply", "sample", nil, "As consul: time for a server to serve a write of a key, in ms."},
+	{"kvs.apply", "sample", nil, "As consul: time for a server to apply a successful write of a key, in ms."},
 	{"server.isLeader", "gauge", nil, "As consul: 1 while this server leads the default partition."},
-	{"txn.apply", "sample", nil, "As consul: time for a server to serve a transaction, in ms."},
+	{"txn.apply", "sample", nil, "As consul: time for a server to apply a successful transaction that writes, in ms."},
 
 	// Leader placement.
 	{"placement.quorum_latency", "gauge", perPartition, "Round-trip time in which this server reaches a majority of the voters, in ms; 0 if unknown."},

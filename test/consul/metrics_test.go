@@ -90,3 +90,27 @@ func TestAutopilotAlertFires(t *testing.T) {
 		servers[i].stop(syscall.SIGKILL)
 	}
 }
+
+func TestOnlyAppliedWritesAreMeasured(t *testing.T) {
+	t.Parallel()
+	s := startServer(t, "holdfast", "serf_lan = -1", agentACLConfig, "-profile=consul")
+	metricShapes(t, s)
+	counts := regexp.MustCompile(`(?m)^consul_(kvs_apply|txn_apply|catalog_(de)?register)_count .*`)
+	before := counts.FindAllString(s.must(t, http.MethodGet, prometheusPath, rootToken, ""), -1)
+	for _, r := range []struct{ path, token, body string }{
+		{"/v1/kv/k", "unknown", "v"},
+		{"/v1/kv/k?cas=1", rootToken, "v"},
+		{"/v1/txn", rootToken, `[{"KV": {"Verb": "get-tree", "Key": "k"}}]`},
+		{"/v1/txn", rootToken, `[{"KV": {"Verb": "cas", "Key": "k", "Index": 1}}]`},
+		{"/v1/catalog/register", rootToken, `{}`},
+		{"/v1/catalog/deregister", "unknown", `{"Node": "ext"}`},
+	} {
+		if _, err := s.try(http.MethodPut, r.path, r.token, r.body); err != nil {
+			t.Fatal(err)
+		}
+	}
+	after := counts.FindAllString(s.must(t, http.MethodGet, prometheusPath, rootToken, ""), -1)
+	if len(before) != 4 || !slices.Equal(before, after) {
+		t.Errorf("the counts are %q, and were %q", after, before)
+	}
+}

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
 // registration is the body of /v1/catalog/register. Besides the entries, it has the fields that clients copy from responses.
@@ -92,9 +93,11 @@ func (e *Endpoints) Register(w http.ResponseWriter, r *http.Request, p *request.
 	}
 	reg.Datacenter = e.node.Datacenter
 	cmd, err := kv.Register(&reg)
+	timer := telemetry.Process().ConsulTimer("catalog.register")
 	if err := e.changeCatalog(w, r, p, cmd, err); err != nil {
 		return err
 	}
+	timer.Stop()
 	e.node.Warn(body.warnings)
 	return nil
 }
@@ -122,7 +125,12 @@ func (e *Endpoints) Deregister(w http.ResponseWriter, r *http.Request, p *reques
 	if err == nil {
 		err = e.guard.MayRequestDeregistration(r.Context(), p.Partition, &d.CatalogDeregistration)
 	}
-	return e.changeCatalog(w, r, p, cmd, err)
+	timer := telemetry.Process().ConsulTimer("catalog.deregister")
+	if err := e.changeCatalog(w, r, p, cmd, err); err != nil {
+		return err
+	}
+	timer.Stop()
+	return nil
 }
 
 func (e *Endpoints) changeCatalog(w http.ResponseWriter, r *http.Request, p *request.Params, cmd kv.Command, err error) error {

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
 // Backend is the part of a node that the endpoints use without authorization.
@@ -192,9 +193,13 @@ func (e *Endpoints) apply(w http.ResponseWriter, r *http.Request, p *request.Par
 	if err := cmd.ValidateAt(kv.LatestLevel()); err != nil { // the replica checks the level of its partition
 		return err
 	}
+	timer := telemetry.Process().ConsulTimer("kvs.apply")
 	res, err := e.guard.Apply(r.Context(), p.Partition, cmd)
 	if err := request.ResultError(res, err); err != nil {
 		return err
+	}
+	if res.OK {
+		timer.Stop()
 	}
 	w.Header()["Content-Type"] = request.JSONType
 	out := jsonTrue

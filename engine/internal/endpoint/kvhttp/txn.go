@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
 // Txn serves /v1/txn, which applies its operations atomically.
@@ -105,6 +106,7 @@ func (e *Endpoints) Txn(w http.ResponseWriter, r *http.Request, p *request.Param
 	if writes && cmd.Op == kv.OpCatalog {
 		err = e.guard.MayRequestTxn(r.Context(), ops, all)
 	}
+	timer := telemetry.Process().ConsulTimer("txn.apply")
 	if err == nil {
 		answer, err = e.transactCharged(w, r, p, cmd, all, writes)
 	}
@@ -122,6 +124,9 @@ func (e *Endpoints) Txn(w http.ResponseWriter, r *http.Request, p *request.Param
 	}
 	if len(res.Errors) == 0 {
 		e.node.Warn(warnings)
+		if writes {
+			timer.Stop()
+		}
 	}
 	for i, e := range res.Errors { // the text is replaced here, because the state machine's text is part of the replicated state
 		if e.Op < len(all) && (all[e.Op].Verb == kv.VerbLock || all[e.Op].Verb == kv.VerbUnlock) && all[e.Op].Session == "" {

@@ -71,9 +71,6 @@ func (f *Frontend) newHTTP(cfg wiring.Config, anyHost bool) *http.Server {
 		build := func(next wiring.Config) http.Handler { return wiring.NewHandler(f.withCommon(next, anyHost)) }
 		s.Handler = f.handover.wrap(s.Handler, build, f.Draining().Done())
 	}
-	if telemetry.Process().FollowsConsul() && !f.opts.Relays {
-		s.Handler = timedForConsul(telemetry.Process(), s.Handler)
-	}
 	s.Handler = f.drainer.wrap(timed(telemetry.Process(), countFailures(telemetry.Process(), s.Handler)))
 	return s
 }

@@ -66,28 +66,3 @@ func timed(metrics *telemetry.Sink, next http.Handler) http.Handler {
 		series[kind].AddDuration(time.Since(start))
 	})
 }
-
-// consulSample returns the name of Consul's sample for a request, or the empty string.
-func consulSample(r *http.Request) string {
-	switch kind := kindOf(r); {
-	case kind == kvWrite:
-		return "kvs.apply"
-	case kind == txnRequest:
-		return "txn.apply"
-	case r.URL.Path == "/v1/catalog/register":
-		return "catalog.register"
-	case r.URL.Path == "/v1/catalog/deregister":
-		return "catalog.deregister"
-	}
-	return ""
-}
-
-// timedForConsul measures the writes that Consul's servers measure.
-func timedForConsul(metrics *telemetry.Sink, next http.Handler) http.Handler {
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if name := consulSample(r); name != "" {
-			defer metrics.ConsulTimer(name).Stop()
-		}
-		next.ServeHTTP(w, r)
-	})
-}
