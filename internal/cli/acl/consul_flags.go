@@ -131,6 +131,7 @@ func mergeRole(before, to *api.ACLRole) {
 	to.Policies = merge(before.Policies, to.Policies, sameLink)
 	to.ServiceIdentities = merge(before.ServiceIdentities, to.ServiceIdentities, sameService)
 	to.NodeIdentities = merge(before.NodeIdentities, to.NodeIdentities, sameNode)
+	to.TemplatedPolicies = merge(before.TemplatedPolicies, to.TemplatedPolicies, sameTemplate)
 }
 
 // merge adds items to a copy of a list. An item replaces an earlier one that is the same.
@@ -154,3 +155,7 @@ func sameLink(a, b api.ACLLink) bool {
 func sameService(a, b api.ACLServiceIdentity) bool { return a.ServiceName == b.ServiceName }
 
 func sameNode(a, b api.ACLNodeIdentity) bool { return a == b }
+
+func sameTemplate(a, b api.ACLTemplatedPolicy) bool {
+	return a.TemplateName == b.TemplateName && a.TemplateVariables == b.TemplateVariables && slices.Equal(a.Datacenters, b.Datacenters)
+}

@@ -135,6 +135,9 @@ func readToken(ctx context.Context, env *command.Env, c *api.Client, id string, 
 	case self:
 		t.ACLToken, err = c.OwnACLToken(ctx)
 	case expanded:
+		if id, err = wholeAccessor(ctx, env, c, id); err != nil {
+			return t, err
+		}
 		t, err = read(ctx, "token", "accessor-id", id, c.ExpandedACLToken)
 	default:
 		t.ACLToken, err = findToken(ctx, env, c, id)

@@ -125,6 +125,9 @@ var catalogServicesCommand = command.Command{
 				all, _, err := c.ServiceNames(ctx, api.Read{Partition: t.Partition, Only: &only})
 				return all, err
 			}
+			if len(only.NodeMeta) > 0 {
+				return nil, command.Usage("-node and -node-meta are mutually exclusive")
+			}
 			services, _, err := c.NodeServices(ctx, *node, api.Read{Partition: t.Partition})
 			all := map[string][]string{}
 			for _, s := range services {

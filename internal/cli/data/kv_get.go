@@ -53,7 +53,14 @@ of a page is an object: Items, More, and the -after of the next page in Next.
 		flags.StringVar(&o.page.After, "after", "", "with -recurse or -keys: start the page after this `key`")
 		flags.BoolVar(&o.base64, "base64", false, "print values in base64")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
-		return o.run
+		return func(ctx context.Context, args []string) error {
+			explicit := false
+			flags.Visit(func(f *flag.Flag) { explicit = explicit || f.Name == "separator" })
+			if o.recurse && !explicit {
+				o.separator = ""
+			}
+			return o.run(ctx, args)
+		}
 	},
 }
 
@@ -69,9 +76,6 @@ func (o *kvGet) run(ctx context.Context, args []string) error {
 		return command.Usage("expected one KEY, got %d", len(args))
 	}
 	key := keyOf(o.Env, strings.Join(args, ""))
-	if o.recurse && o.Env.Profile.Has(profile.KeyFolders) {
-		o.separator = ""
-	}
 	if o.consistent && o.stale {
 		return command.Usage("-consistent and -stale are mutually exclusive")
 	}
