@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
@@ -90,6 +91,23 @@ func TestAccPool(t *testing.T) {
 			PreConfig: s.recordPIDs,
 			Config:    s.withPool(moved, "1", nodes),
 			Check:     all(ready, s.restartedOnly()),
+		}, {
+			Config:      s.withPool(withClient, "1", "nodes = { y = {}, z = {} }"),
+			PlanOnly:    true,
+			ExpectError: errorPattern("node x belongs to the pool web"),
+		}, {
+			Config: s.withPool(moved, "1", "nodes = { y = {}, z = {} }") + `resource "holdfast_client_pool" "db" {
+location = holdfast_cluster.c.location
+cluster_id = holdfast_cluster.c.id
+name = "db"
+nodes = { x = {} }
+}`,
+			PlanOnly:    true,
+			ExpectError: errorPattern("node x belongs to the pool web"),
+		}, {
+			Config:             strings.Replace(s.withPool(moved, "1", nodes), `name = "web"`, `name = "renamed"`, 1),
+			PlanOnly:           true,
+			ExpectNonEmptyPlan: true,
 		}, {
 			PreConfig: func() {
 				other = s.takePort("x")

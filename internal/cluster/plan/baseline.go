@@ -86,6 +86,8 @@ type Observation struct {
 	Binary        string
 	BinaryVersion string
 	BinaryRefused *problem.Error
+	// Owners has the owners of the nodes that join a cluster.
+	Owners Owners
 	// LevelRaised is as in Baseline.
 	LevelRaised bool
 }

@@ -4,10 +4,12 @@
 package plan
 
 import (
+	"errors"
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -96,28 +98,29 @@ func (p Parent) outdates(cas []string) bool {
 	return len(p.CAs) == 1 && !slices.Equal(cas, p.CAs)
 }
 
-// OtherOwner describes what manages a node instead of the named pool, or returns the empty string.
-func (p Parent) OtherOwner(pool string, n observe.Node) string {
-	s := n.Status.Spec
-	switch other := spec.PoolOf(s); {
-	case slices.Contains(p.Nodes, n.Name), s != nil && !s.IsClient():
-		return "the cluster"
-	case other != "" && other != pool:
-		return "the pool " + other
-	}
-	return ""
+// Disconnects reports whether a node with a spec lacks the cluster's current servers or CA.
+func (p Parent) Disconnects(st agentapi.Status) bool {
+	return !slices.Equal(st.Spec.Servers, p.Servers) || p.outdates(ownCAs(st))
+}
+
+// Manages reports whether the cluster itself manages a node.
+func (p Parent) Manages(name string, owners Owners) bool {
+	return slices.Contains(p.Nodes, name) || owners[name].HasStores
 }
 
 // Conflict returns why the pool d, whose nodes were observed, cannot be a part of the cluster, or nil.
-func (p Parent) Conflict(d spec.Cluster, nodes observe.Nodes) *problem.Error {
+func (p Parent) Conflict(d spec.Cluster, owners Owners) *problem.Error {
 	refuse := func(field, why, next string) *problem.Error {
 		return &problem.Error{Field: field, What: "The pool conflicts with its cluster", Why: why, Next: next + " The pool was not changed."}
 	}
 	for _, name := range d.Names() {
-		if owner := p.OtherOwner(d.Pool.Name, nodes[name]); owner != "" {
-			return refuse("nodes."+name, "node "+name+" belongs to "+owner,
+		if p.Manages(name, owners) {
+			return refuse("nodes."+name, "node "+name+" belongs to the cluster",
 				"Use another name. To move a client node here from the cluster, remove it from the cluster's nodes and list it in moved_to_pool.")
 		}
+	}
+	if taken := owners.CheckJoining(d.Names(), d.Pool.Name); taken != nil {
+		return taken
 	}
 	switch {
 	case !p.TLS && d.TLS != nil:
@@ -158,4 +161,17 @@ func checkMovedToPool(old, want spec.Cluster) (all []problem.Error) {
 		}
 	}
 	return all
+}
+
+// ErrorsByNode separates the errors of a platform that concern one node from the others.
+func ErrorsByNode(errs []error) (byNode map[string]error, others error) {
+	byNode = map[string]error{}
+	for _, err := range errs {
+		if of, ok := errors.AsType[model.NodeError](err); ok {
+			byNode[of.Node] = errors.Join(byNode[of.Node], err)
+		} else {
+			others = errors.Join(others, err)
+		}
+	}
+	return byNode, others
 }

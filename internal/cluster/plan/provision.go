@@ -68,7 +68,7 @@ func (u Update) withSecretSteps(ops Operations) Operations {
 			continue
 		}
 		o := Provisions(name)
-		if !u.SecretsChanged {
+		if !u.SecretsChanged && !slices.Contains(u.SecretsOwed, name) {
 			o.Text = "run provisioning steps if their secrets have changed, and check its health"
 			o.Conditional = true
 		}

@@ -45,6 +45,8 @@ type Update struct {
 	Setup bool
 	// SecretsChanged is set if the provisioning secrets are known to differ from those of the last apply.
 	SecretsChanged bool
+	// SecretsOwed names the nodes of a pool that have missed an earlier change of those secrets.
+	SecretsOwed []string
 	// OwnershipChanged is set if the apply runs even without operations, to record the owner or deletion protection.
 	OwnershipChanged bool
 	// Obstacles are the caller's own reasons why an apply would fail, such as a missing binary.
@@ -155,6 +157,7 @@ func (u Update) Refusals(seen Observation) (f Findings) {
 		f.Errors = append(f.Errors, problem.From("The machines cannot be used for the cluster", seen.MachinesErr, "Nothing was changed."))
 	}
 	f.Errors = append(f.Errors, present(u.checkUntracked(seen.Members), u.checkDeletedFirst(seen.Members), u.checkForeignMachines(seen.Machines))...)
+	f.Errors = append(f.Errors, present(seen.Owners.CheckJoining(u.Joining()))...)
 	return f
 }
 

@@ -33,9 +33,9 @@ type Cluster struct {
 	// RetiredLabels are the label keys that only the previous configuration has. They matter for the resources of releases
 	// up to 0.3, which do not record which of their labels were configured.
 	RetiredLabels []string
-	// Pool is set if the nodes are a pool of client nodes. What the whole cluster shares, such as its firewall rules and the
+	// Pool names the pool of client nodes, if they are one. What the whole cluster shares, such as its firewall rules and the
 	// layout of its disks, then stays as it is.
-	Pool bool
+	Pool string
 }
 
 // Node is a machine that the platform creates or connects to.
@@ -223,6 +223,20 @@ type Narrower interface {
 	// Narrow removes what c does not need, except what a machine that is still unchanged needs to stay connected.
 	// Ensure or Stops must have been called before.
 	Narrow(ctx context.Context, c Cluster, progress func(string)) error
+}
+
+// Labeler is a Platform that records on a node's resources what manages them, which is thus known while its machine is down.
+type Labeler interface {
+	Platform
+	// Owners returns the owner of each node that has a machine or a disk in the cluster with the given ID.
+	Owners(ctx context.Context, id string) (map[string]Owner, error)
+}
+
+// Owner describes what manages a node. It is zero for a client node that no pool is known to manage.
+type Owner struct {
+	Pool string
+	// HasStores is set for a server, which only the cluster manages.
+	HasStores bool
 }
 
 // Resumer is a Platform that can keep the machines of a failed creation.

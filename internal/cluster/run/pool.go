@@ -79,10 +79,16 @@ type Pool struct {
 	Certificates map[string]agentapi.KeyPair
 	Step         func(format string, args ...any)
 	Notices      []problem.Error
+	// Confirmed names the nodes whose agents named this pool when they last responded.
+	Confirmed []string
+	// Unfinished is set by Converge to the nodes that have failed, or were postponed or not started.
+	Unfinished []string
 
 	seen plan.Observation
 	// needed are the operations that follow from seen.
 	needed plan.Operations
+	// obstacles has the reasons why the platform cannot provide a node.
+	obstacles map[string]error
 }
 
 // Prepare observes the pool, and returns why it cannot be converged. It changes nothing.
@@ -91,10 +97,15 @@ func (p *Pool) Prepare(ctx context.Context) error {
 		return &problem.Cause{What: "the health of client nodes cannot be checked", Err: errNoLeader, Next: "Apply the cluster first."}
 	}
 	p.seen = ObservePool(ctx, p.Platform, p.ID, p.Want)
-	if conflict := p.Servers.Conflict(p.Want, p.seen.Nodes); conflict != nil {
+	all, err := owners(ctx, p.Platform, p.ID, p.seen)
+	if err != nil {
+		return err
+	}
+	if conflict := p.Servers.Conflict(p.Want, all); conflict != nil {
 		return conflict
 	}
-	if err := errors.Join(append(p.seen.PlatformErrs, p.seen.Unanswered)...); err != nil {
+	p.obstacles, err = plan.ErrorsByNode(p.seen.PlatformErrs)
+	if err := errors.Join(err, p.seen.Unanswered); err != nil {
 		return err
 	}
 	zones, err := platform.PlacesOf(ctx, p.Platform, p.Want.Platform(p.ID, "", nil)) // nodes that are placed alone would share a zone
@@ -109,6 +120,7 @@ func (p *Pool) Prepare(ctx context.Context) error {
 // Converge works on the nodes that need it, and fails if more of them fail than the pool tolerates. Prepare must have succeeded.
 func (p *Pool) Converge(ctx context.Context) error {
 	binary := sync.OnceValues(func() (string, error) { return p.Servers.binary(ctx, p.Binary) })
+	p.reconnect(ctx)
 	failed, untouched := p.schedule().run(ctx, func(ctx context.Context, name string) error {
 		p.Step("node %s: started", name)
 		err := p.convergeNode(ctx, name, binary)
@@ -119,6 +131,7 @@ func (p *Pool) Converge(ctx context.Context) error {
 		p.Step("node %s: finished", name)
 		return nil
 	})
+	p.Unfinished = slices.Concat(p.Unfinished, slices.Sorted(maps.Keys(failed)), untouched)
 	if len(failed) == 0 || ctx.Err() != nil {
 		return context.Cause(ctx)
 	}
@@ -139,6 +152,31 @@ func (p *Pool) Converge(ctx context.Context) error {
 		Next: "Fix the cause, remove these nodes, or raise max_failures. Completed steps are kept, and the next apply resumes from here."}
 }
 
+// reconnect lets all nodes that respond follow the cluster, even those that the rollout will not reach. It disturbs none.
+func (p *Pool) reconnect(ctx context.Context) {
+	members := plan.Owners{}.With(p.ID, p.seen.Nodes)
+	behind := slices.DeleteFunc(slices.Sorted(maps.Keys(members)), func(name string) bool { return !p.Servers.Disconnects(p.seen.Nodes[name].Status) })
+	failed, _ := window{size: p.Want.Pool.BatchSize, undisturbed: behind}.run(ctx, p.reconnectNode)
+	for _, name := range slices.Sorted(maps.Keys(failed)) {
+		p.Step("node %s: it follows the cluster only in its turn: %v", name, failed[name])
+	}
+}
+
+// disturbs reports whether the work on a node may interrupt its engine, or the applications on its machine.
+func (p *Pool) disturbs(name string, work plan.Operations) bool {
+	n := p.seen.Nodes[name]
+	_, exists := p.seen.Machines[name]
+	starts := slices.ContainsFunc(p.seen.Platform[name], func(s platform.Step) bool { return s.Impact == platform.Starts })
+	if !n.Reachable() && (starts || (!exists && p.seen.MachinesErr == nil)) { // the machine is down
+		return false
+	}
+	return slices.ContainsFunc(work, func(o plan.Operation) bool {
+		onMachine := o.Effect == plan.EffectStop || o.Effect == plan.EffectReplace || o.Effect == plan.EffectProvision
+		mayProvision := o.Kind == plan.KindStartAgent && len(p.Want.Provision) > 0
+		return onMachine || mayProvision || (o.Effect != "" && n.EngineRunning())
+	})
+}
+
 // schedule sorts the nodes that have work by its effect. It postpones those that need more than the plan has shown.
 func (p *Pool) schedule() window {
 	w := window{size: p.Want.Pool.BatchSize, maxFailures: p.Want.Pool.MaxFailures}
@@ -148,12 +186,19 @@ func (p *Pool) schedule() window {
 		approved := p.approved(name)
 		work := append(onNode(p.needed, name), approved.Of(plan.KindProvision)...) // no observation shows a changed secret
 		unapproved := approved.Exceeding(work)
+		unwell := !slices.Contains(ready, name) || len(plan.UnfinishedSteps(p.seen.Nodes[name].Status)) > 0
+		disturbs := p.disturbs(name, work)
 		switch {
+		case p.obstacles[name] != nil: // it fails without a change
+			w.down = append(w.down, name)
 		case len(unapproved) > 0:
 			postponed = append(postponed, unapproved...)
-		case !slices.Contains(ready, name), len(plan.UnfinishedSteps(p.seen.Nodes[name].Status)) > 0:
+			p.Unfinished = append(p.Unfinished, name)
+		case unwell && disturbs:
+			w.ailing = append(w.ailing, name)
+		case unwell:
 			w.down = append(w.down, name)
-		case slices.ContainsFunc(work, func(o plan.Operation) bool { return o.Effect != "" }):
+		case disturbs:
 			w.disturbed = append(w.disturbed, name)
 		case len(work) > 0:
 			w.undisturbed = append(w.undisturbed, name)
@@ -184,12 +229,14 @@ func onNode(ops plan.Operations, name string) plan.Operations {
 	return ops.Where(func(o plan.Operation) bool { return o.Node == name })
 }
 
-// Remove removes the named nodes, except those that the cluster or another pool has taken over. from reaches their machines. It
+// Remove removes the named nodes, except those that may have another owner. from reaches their machines. It
 // needs no server, so that the pool of a broken cluster can be destroyed.
 func (p *Pool) Remove(ctx context.Context, from platform.Platform, names []string) error {
-	nodes := observe.Agents(ctx, from, names)
-	names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return p.Servers.OtherOwner(p.Want.Pool.Name, nodes[name]) != "" })
-	failed, _ := window{size: p.Want.Pool.BatchSize, undisturbed: names}.run(ctx, func(ctx context.Context, name string) error {
+	nodes, err := p.removable(ctx, from, names)
+	if err != nil {
+		return err
+	}
+	failed, _ := window{size: p.Want.Pool.BatchSize, undisturbed: nodes.Names()}.run(ctx, func(ctx context.Context, name string) error {
 		ctx, cancel := context.WithTimeout(ctx, p.Want.Pool.NodeTimeout)
 		defer cancel()
 		p.Step("%s", plan.Leaves(name, true))

@@ -6,6 +6,7 @@ package run
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -25,13 +26,57 @@ type poolNode struct {
 	servers Servers
 }
 
+func (p *Pool) node(name string) poolNode {
+	return poolNode{name: name, servers: p.Servers, Apply: &Apply{Platform: p.Platform, ID: p.ID, Want: p.Want.Only(name), Plan: p.approved(name),
+		Secrets: p.Secrets, Certificates: p.Certificates, Step: p.Step, made: p.seen.Machines}}
+}
+
+// reconnectNode gives a node the cluster's own CA and its servers, and leaves the rest of its spec as it is.
+func (p *Pool) reconnectNode(ctx context.Context, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, p.Want.Pool.NodeTimeout)
+	defer cancel()
+	n := p.node(name)
+	ctx, done, err := n.acquireLease(ctx)
+	if err != nil {
+		return err
+	}
+	defer done()
+	agent := n.Platform.Node(name).Agent()
+	st, err := agent.Status(ctx) // another apply may have held the lease
+	if err != nil || st.Spec == nil {
+		return err
+	}
+	if n.Want.HasOwnCA() {
+		if err := n.followCA(ctx); err != nil {
+			return err
+		}
+	}
+	if slices.Equal(st.Spec.Servers, p.Servers.Servers) {
+		return nil
+	}
+	st.Spec.Servers = p.Servers.Servers
+	due, err := n.dueSteps(ctx, st.Spec, nil)
+	if err != nil {
+		return err
+	}
+	if len(due) > 0 {
+		return errStepsDue
+	}
+	_, err = agent.PutSpec(ctx, st.Spec, nil) // new secrets would run steps
+	return err
+}
+
+var errStepsDue = errors.New("any spec would run its pending provisioning steps")
+
 // convergeNode runs the stages of an apply that concern a client node.
 func (p *Pool) convergeNode(ctx context.Context, name string, binary func() (string, error)) (err error) {
 	timeout := p.Want.Pool.NodeTimeout
 	ctx, cancel := context.WithTimeoutCause(ctx, timeout, fmt.Errorf("node_timeout (%v) has expired", timeout))
 	defer cancel()
-	n := poolNode{name: name, servers: p.Servers, Apply: &Apply{Platform: p.Platform, ID: p.ID, Want: p.Want.Only(name), Plan: p.approved(name),
-		Secrets: p.Secrets, Certificates: p.Certificates, Step: p.Step, made: p.seen.Machines}}
+	if err := p.obstacles[name]; err != nil {
+		return err
+	}
+	n := p.node(name)
 	if !p.seen.Nodes[name].Reachable() {
 		n.members.silent = []string{name}
 	}
@@ -69,7 +114,8 @@ func (n poolNode) provideMachine(ctx context.Context) (err error) {
 	if err != nil {
 		return err
 	}
-	if conflict := n.servers.Conflict(n.Want, observe.Agents(ctx, n.Platform, n.active())); conflict != nil { // its agent responds now
+	now := plan.Owners{}.With(n.ID, observe.Agents(ctx, n.Platform, n.active())) // its agent responds now
+	if conflict := n.servers.Conflict(n.Want, now); conflict != nil {
 		return conflict
 	}
 	return nil

@@ -59,6 +59,10 @@ func ObserveUpdate(ctx context.Context, t Target, u plan.Update, seen plan.Obser
 			seen.MachinesErr = nil // a new machine may not have created its user yet, and the apply waits for that
 		}
 	}
+	if t.Location != nil {
+		existing := slices.DeleteFunc(u.Joining(), func(name string) bool { return seen.Machines[name].Name == "" })
+		seen.Owners, _ = OwnersOf(ctx, t.Location, u.ID, existing) // ObservePlatform reports a platform that fails
+	}
 	if refused() {
 		return seen
 	}

@@ -18,6 +18,8 @@ type window struct {
 	// down are the nodes that serve nothing. They need no place in the batch, but count as failures until they serve, so that
 	// repeating a faulty change breaks no further node.
 	down []string
+	// ailing nodes count as failures too, but their work interrupts something. They take the first places in the batch.
+	ailing []string
 	// undisturbed are the nodes that keep serving during their work, and disturbed are those that do not.
 	undisturbed, disturbed []string
 }
@@ -32,8 +34,14 @@ func (w window) run(ctx context.Context, do func(context.Context, string) error)
 	start := func(name string) { results <- result{name, do(ctx, name)} }
 	failed = map[string]error{}
 	ungated := slices.Concat(w.undisturbed, w.down)
-	gated := w.disturbed
-	stillDown := len(w.down)
+	gated := slices.Concat(w.ailing, w.disturbed)
+	stillDown := len(w.down) + len(w.ailing)
+	tolerated := func(next string) bool {
+		if slices.Contains(w.ailing, next) { // the work may be its repair
+			return len(failed) <= w.maxFailures
+		}
+		return len(failed)+stillDown <= w.maxFailures
+	}
 	inBatch, outside := 0, 0
 	for {
 		for ctx.Err() == nil && len(ungated) > 0 && outside < max(w.size, maxUngated) {
@@ -41,7 +49,7 @@ func (w window) run(ctx context.Context, do func(context.Context, string) error)
 			ungated = ungated[1:]
 			outside++
 		}
-		for ctx.Err() == nil && len(gated) > 0 && inBatch < w.size && len(failed)+stillDown <= w.maxFailures {
+		for ctx.Err() == nil && len(gated) > 0 && inBatch < w.size && tolerated(gated[0]) {
 			go start(gated[0])
 			gated = gated[1:]
 			inBatch++
@@ -53,10 +61,11 @@ func (w window) run(ctx context.Context, do func(context.Context, string) error)
 		if r.err != nil {
 			failed[r.name] = r.err
 		}
-		if slices.Contains(w.down, r.name) {
+		ailing := slices.Contains(w.ailing, r.name)
+		if ailing || slices.Contains(w.down, r.name) {
 			stillDown--
 		}
-		if slices.Contains(w.disturbed, r.name) {
+		if ailing || slices.Contains(w.disturbed, r.name) {
 			inBatch--
 		} else {
 			outside--

@@ -212,8 +212,11 @@ func (d Cluster) WithZones(zones map[string]string) Cluster {
 // data.
 func (d Cluster) Platform(id, binary string, known map[string]bool) platform.Cluster {
 	c := platform.Cluster{
-		Name: d.Name, ID: id, Ports: d.Ports, Binary: binary, RetiredLabels: d.RetiredLabels, Pool: d.Pool != nil,
+		Name: d.Name, ID: id, Ports: d.Ports, Binary: binary, RetiredLabels: d.RetiredLabels,
 		SideDisk: platform.Disk{SizeBytes: d.SideDiskGB * GiB, FileSystem: Ext4},
+	}
+	if d.Pool != nil {
+		c.Pool = d.Pool.Name
 	}
 	c.Ports.DNS = 0 // DNS listens on loopback, and its port may change
 	for _, name := range d.Names() {

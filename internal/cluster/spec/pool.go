@@ -9,7 +9,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// PoolKey is the key of the node metadata that names a node's pool. It is the only record of a pool outside Terraform's state.
+// PoolKey is the key of the node metadata that names a node's pool.
 const PoolKey = "holdfast-pool"
 
 // Pool describes client nodes that are planned and applied without their servers.

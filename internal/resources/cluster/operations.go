@@ -78,6 +78,9 @@ func (r *Resource) stale(ctx context.Context, c change, last record, approved pl
 	if p := r.checkFormerMachines(ctx, c); p != nil {
 		return p
 	}
+	if p := r.checkJoining(ctx, c); p != nil {
+		return p
+	}
 	var seen plan.Observation
 	if len(plan.Reconfigured(c.Old, c.Want)) > 0 {
 		seen = r.cloud(ctx, c, c.Want)
@@ -92,6 +95,19 @@ func (r *Resource) stale(ctx context.Context, c change, last record, approved pl
 	p := plan.Stale(unapproved...)
 	p.Next = planAgain
 	return p
+}
+
+// checkJoining refuses a pool's node before a failed apply could record it, after which reverting the edit would delete it.
+func (r *Resource) checkJoining(ctx context.Context, c change) *problem.Error {
+	var owners plan.Owners
+	p, err := r.open(c.Want)
+	if err == nil {
+		owners, err = run.OwnersOf(ctx, p, c.ID, c.Joining())
+	}
+	if err != nil {
+		return new(problem.From("The new nodes cannot be inspected", err, "Nothing was changed."))
+	}
+	return owners.CheckJoining(c.Joining())
 }
 
 // withUpgrades returns a copy of nodes whose pending upgrades are replaced by those in ops.

@@ -44,6 +44,16 @@ type poolRecord struct {
 	plan.Baseline
 
 	Parent plan.Parent `json:"parent"`
+	// Name is that of the pool. Terraform plans a replacement with this record, but without the state.
+	Name string `json:"name,omitempty"`
+	// Confirmed is as in run.Pool, and SecretsOwed as in plan.Update.
+	Confirmed   []string `json:"confirmed,omitempty"`
+	SecretsOwed []string `json:"secrets_owed,omitempty"`
+}
+
+// oweSecrets records which of the nodes that an apply has left unfinished may lack the current provisioning secrets.
+func (rec *poolRecord) oweSecrets(unfinished []string, changed bool) {
+	rec.SecretsOwed = slices.DeleteFunc(slices.Clone(unfinished), func(name string) bool { return !changed && !slices.Contains(rec.SecretsOwed, name) })
 }
 
 // NewPool returns the resource.
@@ -156,7 +166,14 @@ func (r *Pool) record(ctx context.Context, w *run.Pool, state *tfsdk.State, in p
 	parent := w.Servers.Parent
 	unrelated := func(name string) bool { return !w.Want.Nodes[name].Client } // a change of those would show as drift of the pool
 	parent.Nodes = slices.DeleteFunc(slices.Clone(parent.Nodes), unrelated)
-	store(ctx, in, recordKey, poolRecord{w.Servers.Baseline(last.Baseline, w.ID, w.Want, seen), parent}, ds)
+	next := poolRecord{Baseline: w.Servers.Baseline(last.Baseline, w.ID, w.Want, seen), Parent: parent, Name: w.Want.Pool.Name, SecretsOwed: last.SecretsOwed}
+	for _, name := range seen.Nodes.Names() {
+		n := seen.Nodes[name]
+		if spec.PoolOf(n.Status.Spec) == next.Name || (!n.Reachable() && slices.Contains(last.Confirmed, name)) {
+			next.Confirmed = append(next.Confirmed, name)
+		}
+	}
+	store(ctx, in, recordKey, next, ds)
 	r.shared.saveHostKeys(ctx, w.Want.Location, in, ds)
 	ready := seen.Nodes.Health().Ready
 	unready := slices.DeleteFunc(w.Want.Names(), func(name string) bool { return slices.Contains(ready, name) })

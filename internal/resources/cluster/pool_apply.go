@@ -53,10 +53,15 @@ func (r *Pool) Update(ctx context.Context, req resource.UpdateRequest, resp *res
 	if w == nil {
 		return
 	}
+	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
+	old := model.PoolOf(req.State.Raw)
 	w.Plan = approved
+	w.Confirmed = rec.Confirmed
 	err := w.Converge(ctx)
+	rec.oweSecrets(w.Unfinished, model.PoolOf(req.Plan.Raw).SecretsVersion != old.SecretsVersion)
+	store(ctx, resp.Private, recordKey, rec, ds)
 	if leaving := approved.Of(plan.KindLeave).Nodes(); err == nil && len(leaving) > 0 {
-		err = r.remove(ctx, w, model.PoolOf(req.State.Raw), leaving)
+		err = r.remove(ctx, w, old, leaving)
 	}
 	warn(w.Notices, ds)
 	r.save(ctx, w, req.Plan, &resp.State, resp.Private, ds)
@@ -85,12 +90,13 @@ func (r *Pool) Delete(ctx context.Context, req resource.DeleteRequest, resp *res
 		return
 	}
 	servers, err := r.servers(ctx, c)
+	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
 	if err != nil {
-		rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
 		servers.Parent = rec.Parent
 	}
 	w, err := r.open(ctx, c, servers)
 	if err == nil {
+		w.Confirmed = rec.Confirmed
 		err = w.Remove(ctx, w.Platform, w.Want.Names())
 		warn(w.Notices, ds)
 	}

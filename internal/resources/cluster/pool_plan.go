@@ -5,11 +5,14 @@ package cluster
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
@@ -29,10 +32,17 @@ func (r *Pool) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, r
 	c := model.PoolOf(req.Config.Raw)
 	was := model.PoolOf(req.State.Raw)
 	isNew := c.ClusterID != was.ClusterID || c.Name != was.Name
+	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
+	known := model.KnownPool(req.Config.Raw, req.State.Raw)
+	if taken := r.checkJoining(ctx, known, was, rec); taken != nil {
+		ds.Append(diags.Error(*taken))
+		return
+	}
 	if !req.Config.Raw.IsFullyKnown() {
 		if !isNew && !req.Plan.Raw.Equal(req.State.Raw) {
 			ds.AddWarning("The steps of the pool are not known yet", "Its configuration depends on values that the apply determines. "+
 				"If they require it, nodes are restarted, replaced or removed.\n\nTo review the steps, first apply the other resources with -target.")
+			warn(r.knownDestruction(ctx, known, was, rec), ds)
 		}
 		return
 	}
@@ -47,10 +57,57 @@ func (r *Pool) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, r
 		return
 	}
 	old, _ := was.Spec() // it was validated before it was stored
-	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
 	u := plan.Update{ID: c.ClusterID, Old: rec.Parent.Complete(old), Want: rec.Parent.Complete(want), Recorded: &rec.Baseline,
-		SecretsChanged: c.SecretsVersion != was.SecretsVersion}
+		SecretsChanged: c.SecretsVersion != was.SecretsVersion, SecretsOwed: rec.SecretsOwed}
 	r.planUpdate(ctx, u, !req.Plan.Raw.Equal(req.State.Raw), resp)
+}
+
+// checkJoining refuses the nodes of another pool, which might delete them in the same apply. What cannot be observed now is
+// left to the apply.
+func (r *Pool) checkJoining(ctx context.Context, known, was config.Pool, rec poolRecord) *problem.Error {
+	if known.ClusterID == "" || known.Name == "" {
+		return nil
+	}
+	var owners plan.Owners
+	var joining []string
+	if want, err := known.Spec(); err == nil {
+		joining = slices.DeleteFunc(want.Names(), func(name string) bool {
+			_, had := was.Nodes[name]
+			return had
+		})
+		if p, err := r.shared.env.Open(want.Location); err == nil {
+			owners, _ = run.OwnersOf(ctx, p, known.ClusterID, joining)
+		}
+	}
+	return owners.CheckJoining(joining, known.Name, rec.Name)
+}
+
+// knownDestruction warns of the removals and replacements that follow from the known values of a configuration.
+func (r *Pool) knownDestruction(ctx context.Context, known, was config.Pool, rec poolRecord) []problem.Error {
+	old, _ := was.Spec() // it was validated before it was stored
+	want, err := known.Spec()
+	if err != nil {
+		return []problem.Error{problem.From("The known steps of the pool cannot be listed", err, "")}
+	}
+	u := plan.Update{ID: was.ClusterID, Old: rec.Parent.Complete(old), Want: rec.Parent.Complete(want), Recorded: &rec.Baseline}
+	for _, name := range u.Joining() { // their values may be missing
+		delete(u.Want.Nodes, name)
+		if u.Want.Cloud != nil {
+			delete(u.Want.Cloud.Nodes, name)
+		}
+	}
+	var seen plan.Observation
+	if len(plan.Reconfigured(u.Old, u.Want)) > 0 {
+		if p, err := r.shared.open(u.Want); err == nil { // the second plan reports an error
+			run.ObservePlatform(ctx, p, u.Want.Platform(u.ID, "", nil), &seen)
+		}
+	}
+	ops := u.Operations(seen)
+	all := ops.Warnings(u.Want)
+	if leaving := ops.Of(plan.KindLeave).Nodes(); len(leaving) > 0 {
+		all = append(all, problem.Error{What: "Nodes leave the pool", Why: "the apply removes " + strings.Join(leaving, ", "), Next: "To keep a node, add it to nodes again."})
+	}
+	return all
 }
 
 // planUpdate plans an existing pool. edited is set if its configuration has changed.
@@ -67,7 +124,7 @@ func (r *Pool) planUpdate(ctx context.Context, u plan.Update, edited bool, resp 
 	}
 	report(u.CheckPlatform(seen), ds)
 	report(plan.Findings{Errors: plan.PoolRefusals(u.Old, u.Want)}, ds)
-	changes := edited || len(plan.For(u.ID, u.Old, u.Want, *u.Recorded)) > 0
+	changes := edited || len(u.SecretsOwed) > 0 || len(plan.For(u.ID, u.Old, u.Want, *u.Recorded)) > 0
 	upgrade, follows := r.shared.env.Changes.Of(u.ID)
 	if ds.HasError() || (!changes && !follows) {
 		return

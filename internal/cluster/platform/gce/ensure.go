@@ -219,7 +219,7 @@ func (p *Platform) perform(ctx context.Context, t model.Task) model.Problems {
 				p.started.Store(t.Node, true)
 			}
 			wg.Go(func() {
-				if p.progress.step("%s", a.Line(t.Node)); ctx.Err() == nil {
+				if p.progress.Step("%s", a.Line(t.Node)); ctx.Err() == nil {
 					errs[i] = p.act(ctx, a)
 				} else {
 					errs[i] = context.Cause(ctx)
@@ -314,31 +314,6 @@ func (p *Platform) remove(ctx context.Context, id, node string) error {
 }
 
 var errProtected = errors.New("it is protected from deletion")
-
-// progress reports steps to the caller of the current operation. It serializes calls to the callback.
-type progress struct {
-	mu     sync.Mutex
-	report func(string) // nil discards the steps
-}
-
-// to sends steps to f until stop is called.
-func (p *progress) to(f func(string)) (stop func()) {
-	set := func(f func(string)) {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.report = f
-	}
-	set(f)
-	return func() { set(nil) }
-}
-
-func (p *progress) step(format string, args ...any) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.report != nil {
-		p.report(fmt.Sprintf(format, args...))
-	}
-}
 
 // placed returns a platform in which every node of c has a zone, and the nodes whose zone is uncertain.
 func (p *Platform) placed(ctx context.Context, c platform.Cluster) (at *Platform, unsure []string, err error) {

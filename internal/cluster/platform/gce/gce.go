@@ -29,7 +29,7 @@ type Platform struct {
 	*site
 	cfg         Config
 	hasMachines bool // cfg.Machines is set
-	progress    *progress
+	progress    *platform.Progress
 }
 
 // site is the state shared by all Platforms for one location.
@@ -84,7 +84,7 @@ func Open(at Place) (*Platform, error) {
 	}
 	s := &site{client: compute.New(cfg)}
 	s.published, s.mu.overrides = hostkeys.NewReader(s.client), map[string][]string{}
-	return &Platform{site: s, cfg: cfg, progress: &progress{}}, nil
+	return &Platform{site: s, cfg: cfg, progress: &platform.Progress{}}, nil
 }
 
 // For returns a platform for the same location with the machine configuration m. Both platforms share connections and
@@ -95,7 +95,7 @@ func (p *Platform) For(m Machines) (*Platform, error) {
 		return nil, err
 	}
 	p.overrideHostKeys(cfg.Nodes)
-	return &Platform{site: p.site, cfg: cfg, hasMachines: true, progress: &progress{}}, nil
+	return &Platform{site: p.site, cfg: cfg, hasMachines: true, progress: &platform.Progress{}}, nil
 }
 
 // Close closes all connections. Processes on the machines keep running.
@@ -163,7 +163,7 @@ func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pe
 
 // Ensure implements platform.Platform. It reconciles machines and disks, and then sets up the machines.
 func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func(string)) (map[string]platform.Machine, error) {
-	defer p.progress.to(progress)()
+	defer p.progress.To(progress)()
 	p, err := p.located(ctx, c)
 	if err != nil {
 		return nil, err
@@ -189,7 +189,7 @@ func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func
 
 // Stops implements platform.Stopper.
 func (p *Platform) Stops(ctx context.Context, c platform.Cluster, progress func(string)) ([]platform.Stop, error) {
-	defer p.progress.to(progress)()
+	defer p.progress.To(progress)()
 	p, err := p.located(ctx, c)
 	if err != nil {
 		return nil, err
@@ -224,7 +224,7 @@ func (p *Platform) Stops(ctx context.Context, c platform.Cluster, progress func(
 
 // Stop implements platform.Stopper.
 func (p *Platform) Stop(ctx context.Context, c platform.Cluster, node string, progress func(string)) error {
-	defer p.progress.to(progress)()
+	defer p.progress.To(progress)()
 	p, err := p.located(ctx, c)
 	if err != nil {
 		return err
@@ -249,7 +249,7 @@ func (p *Platform) Stop(ctx context.Context, c platform.Cluster, node string, pr
 
 // Clean implements platform.Cleaner.
 func (p *Platform) Clean(ctx context.Context, c platform.Cluster, progress func(string)) error {
-	defer p.progress.to(progress)()
+	defer p.progress.To(progress)()
 	p, err := p.located(ctx, c)
 	if err != nil {
 		return err
@@ -275,7 +275,7 @@ func (p *Platform) Narrow(ctx context.Context, c platform.Cluster, progress func
 	if !p.wide.Load() {
 		return nil
 	}
-	defer p.progress.to(progress)()
+	defer p.progress.To(progress)()
 	p, err := p.located(ctx, c)
 	if err != nil {
 		return err
@@ -300,7 +300,7 @@ func (p *Platform) finishDestroy(ctx context.Context) error {
 		return compute.WithAdvice("the project cannot be inspected", err)
 	}
 	for _, id := range have.DestroyingIDs() {
-		p.progress.step("finishing the interrupted destruction of cluster %s", id)
+		p.progress.Step("finishing the interrupted destruction of cluster %s", id)
 		if err := p.destroy(ctx, id); err != nil {
 			return err
 		}
@@ -460,13 +460,13 @@ func sameSSHNode(a, b ssh.Node) bool {
 
 // Destroy implements platform.Platform. Deleting the machines also stops their engines and agents.
 func (p *Platform) Destroy(ctx context.Context, id string, progress func(string)) error {
-	defer p.progress.to(progress)()
+	defer p.progress.To(progress)()
 	return p.destroy(ctx, id)
 }
 
 // Remove implements platform.Platform.
 func (p *Platform) Remove(ctx context.Context, id, node string, progress func(string)) error {
-	defer p.progress.to(progress)()
+	defer p.progress.To(progress)()
 	return p.remove(ctx, id, node)
 }
 
@@ -516,4 +516,13 @@ func (p *Platform) SetOwnership(ctx context.Context, id string, h platform.Owner
 		return model.LabelAllDisks(have.Of(id), model.LabelOwnership, model.OwnershipLabel(&h)), nil
 	})
 	return err
+}
+
+// Owners implements platform.Labeler.
+func (p *Platform) Owners(ctx context.Context, id string) (map[string]platform.Owner, error) {
+	have, err := p.client.Observe(ctx, p.cfg)
+	if err != nil {
+		return nil, compute.WithAdvice("the project cannot be inspected", err)
+	}
+	return have.Of(id).Owners(), nil
 }

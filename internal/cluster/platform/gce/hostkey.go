@@ -85,7 +85,7 @@ func (p *Platform) keysOf(ctx context.Context, i model.Instance, wait bool) ([]s
 	if !wait {
 		return p.published.Try(ctx, p.keySource(i)), nil
 	}
-	p.progress.step("node %s: waiting for machine %s to publish its host keys", i.Node(), i.Name)
+	p.progress.Step("node %s: waiting for machine %s to publish its host keys", i.Node(), i.Name)
 	return p.published.Await(ctx, p.keySource(i), p.cfg.BootTimeout)
 }
 
@@ -118,7 +118,7 @@ func (p *Platform) pinHostKeys(ctx context.Context, instances []model.Instance) 
 			switch err := p.client.PinHostKeys(ctx, i, keys); {
 			case err == nil:
 			case published && (errors.Is(err, model.ErrPermission) || errors.Is(err, model.ErrPolicy)):
-				p.progress.step("node %s: the host keys of machine %s are not pinned: %v", i.Node(), i.Name, err)
+				p.progress.Step("node %s: the host keys of machine %s are not pinned: %v", i.Node(), i.Name, err)
 			default:
 				mu.Lock()
 				defer mu.Unlock()

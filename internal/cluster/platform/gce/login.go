@@ -53,9 +53,9 @@ func (p *Platform) changeLogins(ctx context.Context, c platform.Cluster, todo mo
 			replaces := func(t model.Task) bool { return t.Node == failed.Node && t.Replaces() }
 			switch {
 			case len(todo.Serial) > 0 && errors.Is(err, errNoLogin):
-				p.progress.step("node %s: its machine does not respond, so its login is left unchanged for now", failed.Node)
+				p.progress.Step("node %s: its machine does not respond, so its login is left unchanged for now", failed.Node)
 			case ctx.Err() == nil && slices.ContainsFunc(todo.Serial, replaces):
-				p.progress.step("node %s: the new login does not work on the machine that is to be replaced", failed.Node)
+				p.progress.Step("node %s: the new login does not work on the machine that is to be replaced", failed.Node)
 				ofReplaced.Add(err)
 			default:
 				return failures.Join(notAll)
@@ -130,7 +130,7 @@ func isSilence(ctx context.Context, err error) bool {
 }
 
 func (p *Platform) nodeProgress(i model.Instance) func(string) {
-	return func(line string) { p.progress.step("node %s: %s", i.Node(), line) }
+	return func(line string) { p.progress.Step("node %s: %s", i.Node(), line) }
 }
 
 // These scripts wait until the guest agent has switched OS Login, which it does some time after the metadata has changed.

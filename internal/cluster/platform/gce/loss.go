@@ -66,7 +66,7 @@ func (p *Platform) idle(ctx context.Context, i model.Instance) error {
 // Reset implements platform.Resetter. Ownership is recorded only on the disks, so the record does not survive a reset.
 // Nothing is deleted unless the cluster can be created again.
 func (p *Platform) Reset(ctx context.Context, c platform.Cluster, progress func(string)) error {
-	defer p.progress.to(progress)()
+	defer p.progress.To(progress)()
 	p, err := p.located(ctx, c)
 	if err != nil {
 		return err

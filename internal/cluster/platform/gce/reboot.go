@@ -36,7 +36,7 @@ func (p *Platform) reboot(ctx context.Context, a model.Action) error {
 		return errNotReachable
 	}
 	c := platform.Cluster{ID: i.Labels[model.LabelCluster], Nodes: []platform.Node{{Name: i.Node(), Reboot: a.RebootRequest()}}}
-	err = way.Stop(ctx, c, i.Node(), func(line string) { p.progress.step("%s", line) })
+	err = way.Stop(ctx, c, i.Node(), func(line string) { p.progress.Step("%s", line) })
 	if err != nil {
 		return p.withResetAdvice(i, err)
 	}

@@ -48,7 +48,7 @@ func (p *Platform) rollBack(ctx context.Context, want model.Wanted, before model
 		}
 		if !told && err == nil && !todo.Empty() {
 			told = true
-			p.progress.step("a change was rejected: machines that were stopped for it are running again unchanged, and the next apply provisions any new machine")
+			p.progress.Step("a change was rejected: machines that were stopped for it are running again unchanged, and the next apply provisions any new machine")
 		}
 		return todo, err
 	})

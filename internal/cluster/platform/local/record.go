@@ -294,7 +294,7 @@ func merge(rec *record, c platform.Cluster, mode string) (*record, error) {
 		want.Stores = append(want.Stores, diskRecord(d))
 	}
 	want.SideDisk = diskRecord(c.SideDisk)
-	if c.Pool {
+	if c.Pool != "" {
 		if rec == nil {
 			return nil, &problem.Cause{What: "the pool cannot be created", Why: "cluster " + c.Name + " does not exist", Next: "Create the cluster first."}
 		}

@@ -25,7 +25,7 @@ var forgetScript string
 // Destroy implements platform.Platform. It returns an error that names any unreachable machine, but still cleans up the
 // others.
 func (p *Platform) Destroy(ctx context.Context, id string, progress func(string)) error {
-	defer p.setProgress(progress)()
+	defer p.progress.To(progress)()
 	return p.dismantle(ctx, id)
 }
 
@@ -65,7 +65,7 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 		func(n *node, f inspection, say say) error { return n.empty(ctx, id, f, say) })
 	if len(failed) > 0 {
 		if len(emptied) > 0 {
-			p.report("cleaned up %s; the records are kept until all machines are cleaned up", plural.Count(len(emptied), "machine"))
+			p.progress.Step("cleaned up %s; the records are kept until all machines are cleaned up", plural.Count(len(emptied), "machine"))
 		}
 		return &problem.Cause{What: "the cluster is not completely destroyed", Err: failed.join(len(all)),
 			Next: "Fix that and destroy again; an apply cannot repair the cluster. " + goneForGood}
@@ -80,7 +80,7 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 // Remove implements platform.Platform. It does not mark the record as being destroyed, because that mark applies to the
 // whole cluster. An interrupted removal simply starts over.
 func (p *Platform) Remove(ctx context.Context, id, name string, progress func(string)) error {
-	defer p.setProgress(progress)()
+	defer p.progress.To(progress)()
 	if p.nodes[name] == nil {
 		return nil
 	}

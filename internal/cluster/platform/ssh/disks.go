@@ -125,7 +125,7 @@ func (p *Platform) awaitDisks(ctx context.Context, c platform.Cluster, all answe
 	if len(missing) == 0 || p.diskTimeout <= 0 {
 		return
 	}
-	p.report("wait up to %s for the data disks of %s", p.diskTimeout, strings.Join(missing, ", "))
+	p.progress.Step("wait up to %s for the data disks of %s", p.diskTimeout, strings.Join(missing, ", "))
 	ctx, cancel := context.WithTimeout(ctx, p.diskTimeout)
 	defer cancel()
 	for ; len(missing) > 0 && retry.Sleep(ctx, diskPollInterval); missing = all.withoutDisk(c) {

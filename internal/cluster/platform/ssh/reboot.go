@@ -83,7 +83,7 @@ func (p *Platform) Stops(ctx context.Context, c platform.Cluster, _ func(string)
 
 // Stop implements platform.Stopper. It returns once the machine accepts logins again.
 func (p *Platform) Stop(ctx context.Context, c platform.Cluster, name string, progress func(string)) error {
-	defer p.setProgress(progress)()
+	defer p.progress.To(progress)()
 	n := p.nodes[name]
 	i := slices.IndexFunc(c.Nodes, func(n platform.Node) bool { return n.Name == name })
 	if n == nil || i < 0 {

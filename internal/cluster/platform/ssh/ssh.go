@@ -39,10 +39,7 @@ type Platform struct {
 	nodes       map[string]*node
 	replaceable bool
 	diskTimeout time.Duration
-	mu          struct {
-		sync.Mutex
-		say say // progress callback of the running operation; may be nil
-	}
+	progress    platform.Progress
 }
 
 var _ platform.Platform = (*Platform)(nil)
@@ -56,7 +53,7 @@ func New(cfg Config) (*Platform, error) {
 	p := &Platform{nodes: map[string]*node{}, replaceable: cfg.Replaceable, diskTimeout: cmp.Or(cfg.Access.BootTimeout, defaultDiskTimeout)}
 	var wrong errs
 	for name, n := range cfg.Nodes {
-		host, err := cfg.host(n, attempts, func(line string) { p.report("node %s: %s", name, line) })
+		host, err := cfg.host(n, attempts, func(line string) { p.progress.Step("node %s: %s", name, line) })
 		if err != nil {
 			wrong.add(name, err)
 			continue
@@ -138,7 +135,7 @@ func (p *Platform) ObserveExcept(ctx context.Context, omitted []string) (map[str
 
 // Ensure implements platform.Platform. It changes no machine unless all of them pass inspection.
 func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func(string)) (map[string]platform.Machine, error) {
-	defer p.setProgress(progress)()
+	defer p.progress.To(progress)()
 	nodes, bin, err := p.resolveCluster(c)
 	if err != nil {
 		return nil, err
@@ -152,7 +149,7 @@ func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func
 	}
 	if ending := all.destroyingIDs(); len(ending) > 0 {
 		for _, id := range ending {
-			p.report("finishing the interrupted destruction of cluster %s", id)
+			p.progress.Step("finishing the interrupted destruction of cluster %s", id)
 			if err := p.dismantle(ctx, id); err != nil {
 				return nil, err
 			}
@@ -249,30 +246,7 @@ func (s say) lines(out []byte) {
 	}
 }
 
-// setProgress sends progress lines to progress until stop is called.
-func (p *Platform) setProgress(progress func(string)) (stop func()) {
-	set := func(s say) {
-		p.mu.Lock()
-		defer p.mu.Unlock()
-		p.mu.say = s
-	}
-	if progress == nil {
-		return func() {}
-	}
-	set(func(format string, args ...any) { progress(fmt.Sprintf(format, args...)) })
-	return func() { set(nil) }
-}
-
-// report reports one step. Calls are serialized.
-func (p *Platform) report(format string, args ...any) {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	if p.mu.say != nil {
-		p.mu.say(format, args...)
-	}
-}
-
 // nodeProgress returns a progress function that prefixes each line with the node's name.
 func (p *Platform) nodeProgress(n *node) say {
-	return func(format string, args ...any) { p.report("node %s: %s", n.name, fmt.Sprintf(format, args...)) }
+	return func(format string, args ...any) { p.progress.Step("node %s: %s", n.name, fmt.Sprintf(format, args...)) }
 }

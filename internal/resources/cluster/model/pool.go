@@ -97,6 +97,35 @@ func PoolOf(raw tftypes.Value) config.Pool {
 	return p
 }
 
+// KnownPool returns the state of a pool with the known changes of its identity and its machines. It omits new nodes whose
+// login is unknown, so that no placeholder is used to reach a machine.
+func KnownPool(given, state tftypes.Value) config.Pool {
+	filled, _ := tftypes.Transform(given, func(at *tftypes.AttributePath, v tftypes.Value) (tftypes.Value, error) { // no type changes
+		if v.IsKnown() {
+			return v, nil
+		}
+		found, _, err := tftypes.WalkAttributePath(state, at)
+		if previous, ok := found.(tftypes.Value); ok && err == nil {
+			return previous, nil
+		}
+		return v, nil
+	})
+	c := config.NewPool()
+	unknown := spec.Unknown(decodeKnown(filled, &c).Unknown)
+	p := PoolOf(state)
+	p.Name = c.Name
+	p.ClusterID = c.ClusterID
+	p.ClusterLocation = c.ClusterLocation
+	p.SSH = c.SSH
+	p.GCE = c.GCE
+	maps.DeleteFunc(c.Nodes, func(name string, _ config.Node) bool {
+		_, had := p.Nodes[name]
+		return !had && c.GCE == nil && unknown.Any("ssh", "gce", "nodes."+name)
+	})
+	p.Nodes = c.Nodes
+	return p
+}
+
 // ValidatePool is Validate for a pool.
 func ValidatePool(ctx context.Context, c tfsdk.Config) diag.Diagnostics {
 	p := config.NewPool()

@@ -19,6 +19,8 @@ const (
 	LabelName    = "holdfast-name"    // the cluster's name
 	LabelNode    = "holdfast-node"
 	LabelDisk    = "holdfast-disk" // disks only: the role
+	// LabelPool names the pool of a client node that has one.
+	LabelPool = "holdfast-pool"
 	// LabelStores is the number of data disks that the node has been given. A missing disk within that number is lost,
 	// and one beyond it has yet to be added.
 	LabelStores = "holdfast-stores"
@@ -187,4 +189,16 @@ func (o Observed) withOwnership(disks []Disk) []Disk {
 		}
 	}
 	return out
+}
+
+// Owners returns the owner of each node that has a machine or a disk. A machine's pool overrides that of its boot disk.
+func (o Observed) Owners() map[string]platform.Owner {
+	all := map[string]platform.Owner{}
+	for _, d := range o.Disks {
+		all[d.Node()] = platform.Owner{Pool: d.Labels[LabelPool], HasStores: all[d.Node()].HasStores || d.Role() != BootRole}
+	}
+	for _, i := range o.Instances {
+		all[i.Node()] = platform.Owner{Pool: i.Labels[LabelPool], HasStores: all[i.Node()].HasStores || storesOf(i.Labels) > 0}
+	}
+	return all
 }

@@ -219,7 +219,7 @@ func gigabytes(bytes int64) int64 { return (bytes + GiB - 1) / GiB }
 
 // Want returns the desired state of a cluster. network is the path of the machines' network.
 func (c Config) Want(p platform.Cluster, network string) Wanted {
-	w := Wanted{ID: p.ID, Firewalls: c.managed(c.FirewallRules(p.ID, p.Ports, network)), KeepsRules: p.Pool}
+	w := Wanted{ID: p.ID, Firewalls: c.managed(c.FirewallRules(p.ID, p.Ports, network)), KeepsRules: p.Pool != ""}
 	for _, n := range p.Nodes {
 		node := c.node(p, n.Name, network)
 		node.Instance.Metadata = With(node.Instance.Metadata, MetaRebooted, platform.Rebooted(n.Reboot).String())
@@ -245,6 +245,7 @@ func (c Config) node(p platform.Cluster, name, network string) WantedNode {
 		p.Stores = nil
 	}
 	labels := With(declareLabels(c.Labels), LabelCluster, p.ID, LabelName, c.Cluster, LabelNode, name, LabelStores, fmt.Sprint(len(p.Stores)), LabelFirewall, c.FirewallLabel())
+	labels = With(labels, LabelPool, p.Pool)
 	out := WantedNode{Name: name, ChoosesKeys: c.BlockProjectKeys != nil}
 	from := Origin{ID: p.ID, Cluster: c.Cluster, Node: name, Zone: n.Zone, BlocksKeys: true}
 	add := func(role string, configured DiskKind, size int64) {

@@ -1,0 +1,68 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package run
+
+import (
+	"context"
+	"slices"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
+
+// OwnersOf returns what manages the named nodes, by the platform's labels or else by their agents.
+func OwnersOf(ctx context.Context, p platform.Platform, id string, names []string) (plan.Owners, error) {
+	if labeler, ok := p.(platform.Labeler); ok && len(names) > 0 {
+		return labeler.Owners(ctx, id)
+	}
+	return plan.Owners{}.With(id, observe.Agents(ctx, p, names)), nil
+}
+
+// owners returns all that the labels, the machines and the agents record about the owners of nodes.
+func owners(ctx context.Context, p platform.Platform, id string, seen plan.Observation) (all plan.Owners, err error) {
+	if labeler, ok := p.(platform.Labeler); ok {
+		all, err = labeler.Owners(ctx, id)
+	}
+	all = all.With(id, seen.Nodes)
+	for name, m := range seen.Machines {
+		if len(m.Stores) > 0 {
+			all[name] = platform.Owner{HasStores: true}
+		}
+	}
+	return all, err
+}
+
+// removable returns those of the named nodes that are known to be the pool's, or that hold nothing. It warns of the others.
+func (p *Pool) removable(ctx context.Context, from platform.Platform, names []string) (observe.Nodes, error) {
+	var seen plan.Observation
+	seen.Machines, seen.MachinesErr = from.Observe(ctx)
+	seen.Nodes = observe.Agents(ctx, from, names)
+	all, err := owners(ctx, from, p.ID, seen)
+	if err != nil {
+		return nil, err
+	}
+	_, labels := from.(platform.Labeler)
+	var kept []string
+	for _, name := range names {
+		owner, recorded := all[name]
+		_, exists := seen.Machines[name]
+		gone := !exists && (labels || seen.MachinesErr == nil)
+		mine := owner.Pool == p.Want.Pool.Name
+		if !recorded { // an agent that responds then runs no such node
+			mine = gone || seen.Nodes[name].Reachable() || slices.Contains(p.Confirmed, name)
+		}
+		if !mine || p.Servers.Manages(name, all) {
+			kept = append(kept, name)
+			delete(seen.Nodes, name)
+		}
+	}
+	if len(kept) > 0 {
+		p.Notices = append(p.Notices, problem.Error{What: "Nodes were not deleted", Why: "these nodes are not known to belong to the pool: " + strings.Join(kept, ", "),
+			Next: "The pool no longer lists them. If nothing else manages one, add it to a pool, apply while its machine runs, and remove it again."})
+	}
+	return seen.Nodes, nil
+}
