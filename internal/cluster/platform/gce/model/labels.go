@@ -4,6 +4,7 @@
 package model
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -198,7 +199,8 @@ func (o Observed) Owners() map[string]platform.Owner {
 		all[d.Node()] = platform.Owner{Pool: d.Labels[LabelPool], HasStores: all[d.Node()].HasStores || d.Role() != BootRole}
 	}
 	for _, i := range o.Instances {
-		all[i.Node()] = platform.Owner{Pool: i.Labels[LabelPool], HasStores: all[i.Node()].HasStores || storesOf(i.Labels) > 0}
+		byDisks := all[i.Node()]
+		all[i.Node()] = platform.Owner{Pool: cmp.Or(i.Labels[LabelPool], byDisks.Pool), HasStores: byDisks.HasStores || storesOf(i.Labels) > 0}
 	}
 	return all
 }

@@ -34,3 +34,13 @@ func TestRulesWaitForPool(t *testing.T) {
 		}
 	}
 }
+
+func TestBootDiskNamesThePoolOfAnUnlabeledMachine(t *testing.T) {
+	have := model.Observed{
+		Instances: []model.Instance{{Labels: map[string]string{model.LabelNode: "c"}}},
+		Disks:     []model.Disk{{Labels: map[string]string{model.LabelNode: "c", model.LabelDisk: model.BootRole, model.LabelPool: "web"}}},
+	}
+	if got := have.Owners()["c"].Pool; got != "web" {
+		t.Errorf("the pool is %q", got)
+	}
+}
