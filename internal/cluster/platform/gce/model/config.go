@@ -15,6 +15,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -121,8 +122,9 @@ var (
 	ZonePattern  = regexp.MustCompile(`^[a-z]+-[a-z]+[0-9]+-[a-z]$`)
 	networkRE    = regexp.MustCompile(`^projects/[^/]+/global/networks/[a-z0-9-]+$`)
 	subnetworkRE = regexp.MustCompile(`^(projects/[^/]+/regions/[^/]+/subnetworks/)?[a-z0-9-]+$`)
-	keyRE        = regexp.MustCompile(`^[\p{Ll}\p{Lo}][\p{Ll}\p{Lo}\p{N}_-]{0,62}$`)
-	valueRE      = regexp.MustCompile(`^[\p{Ll}\p{Lo}\p{N}_-]{0,63}$`)
+	// These take megabytes, which every command would otherwise allocate at its start.
+	keyRE   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\p{Ll}\p{Lo}][\p{Ll}\p{Lo}\p{N}_-]{0,62}$`) })
+	valueRE = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\p{Ll}\p{Lo}\p{N}_-]{0,63}$`) })
 )
 
 // DefaultScope is the OAuth scope of machines for which none is configured.
@@ -203,7 +205,7 @@ func (c Config) Validate() error {
 	for _, k := range slices.Sorted(maps.Keys(c.Labels)) {
 		if strings.HasPrefix(k, "holdfast-") {
 			wrong("label", k, errReserved, "Use another key.")
-		} else if !keyRE.MatchString(k) || !valueRE.MatchString(c.Labels[k]) {
+		} else if !keyRE().MatchString(k) || !valueRE().MatchString(c.Labels[k]) {
 			wrong("label", k, errLabel, "Use another one.")
 		}
 	}
