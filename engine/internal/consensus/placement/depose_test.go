@@ -153,3 +153,14 @@ func TestDecideConsidersAllTroubles(t *testing.T) {
 		t.Errorf("with checks: %+v", v)
 	}
 }
+
+func TestFollowerIsNotBlamedForItsLeader(t *testing.T) {
+	check := &Check{Disk: &DiskTest{Written: true}}
+	b := Follower{ID: "b", Check: check, Reported: Impaired}
+	c := Follower{ID: "c", Check: check}
+	for trouble, want := range map[Trouble]bool{Uncommitted: true, Requested: false} {
+		if first := (Symptom{Trouble: trouble}).rank(b, c) < 0; first != want {
+			t.Errorf("%v: the unready follower keeps its rank: %t", trouble, first)
+		}
+	}
+}

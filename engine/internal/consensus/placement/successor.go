@@ -74,7 +74,7 @@ func (s Symptom) rank(a, b Follower) int {
 		prefer(a.Connected, b.Connected),
 		prefer(a.tested(), b.tested()),
 		prefer(a.Unanswered == 0, b.Unanswered == 0),
-		cmp.Compare(a.Reported, b.Reported),
+		cmp.Compare(s.reported(a), s.reported(b)),
 	)
 	rest := cmp.Or(cmp.Compare(a.Check.Took(), b.Check.Took()), cmp.Compare(a.ID, b.ID))
 	if !s.Trouble.Forced() { // the successor receives the rest of the log before its election
@@ -87,6 +87,15 @@ func (s Symptom) rank(a, b Follower) int {
 	// Only the longest log is sure to win. Working disks still come first: even a lost election deposes the leader, and the
 	// longest log then wins the next.
 	return cmp.Or(prefer(a.Check != nil, b.Check != nil), logs, quality, rest)
+}
+
+// reported returns a follower's periodic report of its fitness. The followers of a leader that commits nothing become unready one
+// after the other, which says nothing about them.
+func (s Symptom) reported(f Follower) Fitness {
+	if s.Trouble == Uncommitted && f.Reported == Impaired && f.fitness() == Fit {
+		return Fit
+	}
+	return f.Reported
 }
 
 // prefer orders true before false.
