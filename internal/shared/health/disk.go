@@ -133,7 +133,8 @@ func departed(n *Node, nodes []Node) (all []Finding) {
 		}
 		for _, d := range nodes[i].Report.Departures {
 			summary := fmt.Sprintf("the server stopped responding while the disk of %s was faulty", d.Condition.Disk)
-			if d.Node != n.Name || slices.ContainsFunc(all, func(f Finding) bool { return f.Summary == summary }) {
+			known := slices.ContainsFunc(all, func(f Finding) bool { return f.Summary == summary })
+			if d.Node != n.Name || known || nodes[i].missedElection(d.Partition, nodes) {
 				continue
 			}
 			all = append(all, Finding{
@@ -144,6 +145,16 @@ func departed(n *Node, nodes []Node) (all []Finding) {
 		}
 	}
 	return all
+}
+
+// missedElection reports whether another server is in a later term. The node was then cut off itself, and what it last heard
+// from a server may be outdated.
+func (n *Node) missedElection(partition string, nodes []Node) bool {
+	own, _ := n.partition(partition)
+	return slices.ContainsFunc(nodes, func(other Node) bool {
+		theirs, _ := other.partition(partition)
+		return theirs.Term > own.Term
+	})
 }
 
 func diskName(s *api.Store) string {

@@ -136,3 +136,16 @@ func TestVerdictSeesSnapshots(t *testing.T) {
 		}
 	}
 }
+
+func TestServerThatWasCutOffIsNoWitness(t *testing.T) {
+	server := func(name string, term uint64, saw ...api.Departure) Node {
+		stores := []api.Store{{Partitions: []api.Partition{{Name: "default", Term: term}}}}
+		return Node{Name: name, Report: &api.NodeStores{Stores: stores, Departures: saw}}
+	}
+	for term, want := range map[uint64]int{7: 0, 8: 1} {
+		nodes := []Node{{Name: "a"}, server("b", 8), server("c", term, api.Departure{Node: "a", Partition: "default"})}
+		if got := departed(&nodes[0], nodes); len(got) != want {
+			t.Errorf("with a witness in term %d: %v", term, got)
+		}
+	}
+}
