@@ -59,7 +59,7 @@ nodes = {
 			t.Fatalf("the plan after the apply: %+v", p)
 		}
 	}
-	apply(read(""), "nodes a, b, c: create, with the log in wal")
+	apply(read(""), "node a: create, with the log in wal", "node b: create, with the log in wal", "node c: create, with the log in wal")
 	if hold := f.hold; hold == nil || !hold.Protected || hold.Unfinished {
 		t.Errorf("the recorded ownership is %+v", hold)
 	}
@@ -68,18 +68,18 @@ nodes = {
 		m.pending = []agentapi.Operation{{Part: agentapi.PartDisks, Text: "grow the ext4 of /dev/nvme1n1"}}
 	})
 	apply(read(`tls = { ca_rotation = "2026" }
-deletion_protection = false`), "certificates: replace the CA of the cluster (cannot be undone)", "node c: disks: grow the ext4 of /dev/nvme1n1", "deletion_protection: true → false")
+deletion_protection = false`), "deletion_protection: true → false", "certificates: replace the CA of the cluster (cannot be undone)", "node c: disks: grow the ext4 of /dev/nvme1n1")
 
 	f.with("b", func(m *machine) { m.silent = true })
 	apply(read("deletion_protection = false"), "node b: reconnect to its agent or start it, and restart the engine if it is out of date or hung")
 
 	f.with("b", func(m *machine) { m.program = "0000" })
-	if p := read("deletion_protection = false").Plan(t.Context()); len(p.Changes) != 3 || !strings.HasPrefix(p.Changes[2], "node b: program: test → another build") ||
+	if p := read("deletion_protection = false").Plan(t.Context()); len(p.Changes) != 3 || !strings.HasPrefix(p.Changes[0], "node b: program: test → another build") ||
 		!slices.ContainsFunc(p.Warnings, func(w problem.Error) bool { return w.What == "This change cannot be undone" }) {
 		t.Errorf("plan with another binary: %+v", p)
 	}
-	apply(read("deletion_protection = false"), plan.RaisesLevel("default").String(), "node b: restart engine (its new binary)",
-		"node b: "+plan.Upgrade(agentapi.Status{Agent: agentapi.Agent{Version: "test"}}, f.machines["a"].program, ""))
+	apply(read("deletion_protection = false"), "node b: "+plan.Upgrade(agentapi.Status{Agent: agentapi.Agent{Version: "test"}}, f.machines["a"].program, ""),
+		"node b: restart engine (its new binary)", plan.RaisesLevel("default").String())
 
 	// Add and remove a client. The removal reaches it at the address that the servers know.
 	client := read("deletion_protection = false")
