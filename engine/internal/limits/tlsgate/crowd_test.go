@@ -97,3 +97,25 @@ func TestCrowdWaitsForTheServerToCatchUp(t *testing.T) {
 		})
 	}
 }
+
+// The gate's other work is what the server must catch up with.
+func TestWaitingHostHoldsNoTurn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		crowd := NewCrowd()
+		for host := range MinHostsPerSecond {
+			crowd.admit(clientOf(host), false, time.Now())
+		}
+		crowd.mu.late, crowd.mu.since = time.Now(), time.Now()
+		_, conn := accept(MinHostsPerSecond, Options{Gate: cpugate.New(1, nil), Timeout: PromptWait})
+		defer conn.Close()
+		admitted := make(chan bool)
+		go func() { admitted <- conn.awaitTurn() && conn.Admit(crowd, false) }()
+		synctest.Wait()
+		if holds := conn.turn.Load() != nil; holds || !conn.Queued() {
+			t.Errorf("the host waits: %t; it holds a turn: %t", conn.Queued(), holds)
+		}
+		if !<-admitted {
+			t.Error("it was refused, although the server caught up")
+		}
+	})
+}
