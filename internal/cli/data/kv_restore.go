@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/pasttime"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
 )
 
@@ -43,7 +44,7 @@ These write in transactions of up to 128 keys, and say how far they got if one f
 		o.Define(env, flags)
 		o.DefinePartition(flags)
 		o.backup.define(flags)
-		flags.StringVar(&o.at, "at", "", "`time` in RFC 3339, or how long ago, such as 10m")
+		flags.StringVar(&o.at, "at", "", "`time` with its zone, or how long ago, such as 10m or 2d")
 		flags.Var(&o.except, "except", "leave the keys with this `prefix` as they are; may be repeated")
 		flags.BoolVar(&o.exact, "exact", false, "restore only the key named PREFIX")
 		flags.BoolVar(&o.dryRun, "dry-run", false, "only show the diff")
@@ -103,14 +104,17 @@ func (o *kvRestore) point(prefix string) (api.KVRestorePoint, error) {
 	case o.at == "":
 		return p, nil
 	}
-	var errTime, errAgo error
-	p.At, errTime = time.Parse(time.RFC3339Nano, o.at)
-	p.Ago, errAgo = time.ParseDuration(o.at)
-	unset := errTime == nil && p.At.IsZero() // this is how a script prints a missing time, and it would mean now
-	if errTime != nil && errAgo != nil || p.Ago < 0 || unset {
-		return p, command.Usage("-at %q: use a time such as 2026-12-22T12:00:00Z, or how long ago, such as 10m", o.at)
+	return p, setTime(&p, o.at)
+}
+
+// setTime gives a point the value of -at.
+func setTime(p *api.KVRestorePoint, at string) error {
+	parsed, err := pasttime.Parse(at, time.Local)
+	if err != nil {
+		return command.Usage("-at %q: %v", at, err)
 	}
-	return p, nil
+	p.At, p.Ago = parsed.At, parsed.Ago
+	return nil
 }
 
 // restoreReport is the JSON output. Result is nil if nothing was written.

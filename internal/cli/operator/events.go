@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/pasttime"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
 )
 
@@ -56,16 +57,12 @@ them. To fire a user event, see holdfast event.
 // pastTime returns the parser of a flag whose value is a time, or a duration before now.
 func pastTime(at *time.Time) func(string) error {
 	return func(text string) error {
-		if ago, err := time.ParseDuration(text); err == nil && ago >= 0 {
-			*at = time.Now().Add(-ago)
+		parsed, err := pasttime.Parse(text, time.Local)
+		if errors.Is(err, pasttime.ErrZero) { // no bound
 			return nil
 		}
-		parsed, err := time.Parse(time.RFC3339, text)
-		if err != nil {
-			return errors.New("specify a duration such as 90m, or a time such as 2026-01-02T15:04:05Z")
-		}
-		*at = parsed
-		return nil
+		*at = parsed.Resolve(time.Now())
+		return err
 	}
 }
 
