@@ -160,6 +160,22 @@ func (p *KVRestorePoint) query(page Page) url.Values {
 	return q
 }
 
+// KVPast is one key at a time. Version is nil if the key did not exist.
+type KVPast struct {
+	At      time.Time
+	Version *KVVersion
+}
+
+// GetAt returns the key of a point, which must not be a prefix. It fails with status 409 if the history does not cover the point,
+// and requires the permissions of KVHistory.
+func (c *Client) GetAt(ctx context.Context, p KVRestorePoint) (past KVPast, err error) {
+	err = c.callHistory(ctx, request{method: http.MethodGet, path: kvHistoryPath + p.Key, query: p.query(Page{})}, &past)
+	if err == nil && past.At.IsZero() {
+		return past, errors.New("the server cannot read a key at a time: upgrade the cluster, or list the key's history")
+	}
+	return past, err
+}
+
 // A KVDifference is a key that a restore would write or delete. A nil version means that the key does not exist.
 type KVDifference struct {
 	Key               string

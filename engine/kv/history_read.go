@@ -138,3 +138,18 @@ func (h History) Revisions(keys KeySpan, pace Pace) iter.Seq[Revision] {
 		}
 	}
 }
+
+// VersionAt returns a key as it was at a time, or nil if it did not exist. ok is false if the history is disabled or has a gap.
+func (h History) VersionAt(key string, at time.Time, pace Pace) (_ *Version, ok bool) {
+	q := undo.Query{Span: KeySpan{Key: key}, At: micros(at)}
+	if !h.Enabled() || len(h.v.history.Gaps(q)) > 0 {
+		return nil, false
+	}
+	if changed := h.v.history.Undo(q, &h.v.tree, pace); len(changed) > 0 {
+		return changed[0].Version, true
+	}
+	if it, exists := h.v.tree.Get([]byte(key)); exists {
+		return new(h.v.version(it)), true
+	}
+	return nil, true
+}

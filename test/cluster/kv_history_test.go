@@ -118,6 +118,15 @@ func TestKVRestoreMatchesModel(t *testing.T) {
 			past = append(past, state{time.Now(), maps.Clone(keys)})
 			time.Sleep(10 * time.Millisecond)
 
+			earlier := past[step/2]
+			for key := range keys {
+				got, err := client.GetAt(t.Context(), api.KVRestorePoint{KVKeys: api.KVKeys{Key: key}, At: earlier.at})
+				want, existed := earlier.keys[key]
+				if err != nil || existed != (got.Version != nil) || existed && string(got.Version.Value) != want {
+					t.Fatalf("step %d: %s was %+v, %v, want %q", step, key, got.Version, err, want)
+				}
+			}
+
 			var err error
 			switch n := r.IntN(10); {
 			case n < 6:
@@ -190,6 +199,7 @@ func TestKVHistoryAuthorsAndPermissions(t *testing.T) {
 			for _, request := range []string{
 				"GET /v1/kv-history/app/secret?", "GET /v1/kv-history/app/?recurse&", "GET /v1/kv-restore/app/?recurse&at=0s&",
 				"PUT /v1/kv-restore/app/?recurse&at=2000-01-01T00:00:00Z&cas=1&", "DELETE /v1/kv-history/app/secret?",
+				"GET /v1/kv-history/app/secret?at=0s&",
 			} {
 				c.expectResponse(web, request+as(n), "", http.StatusForbidden, "Permission denied")
 			}

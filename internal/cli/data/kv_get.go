@@ -34,7 +34,8 @@ of a page is an object: Items, More, and the -after of the next page in Next.
   $ holdfast kv get -keys -separator / ""   (names only)
   $ holdfast kv get -keys -limit 100 -after config/a config/   (one page)
   $ holdfast kv get -json config/greeting   (with indexes and flags, value in base64)
-  $ holdfast kv get -consistent config/greeting`,
+  $ holdfast kv get -consistent config/greeting
+  $ holdfast kv get -at 10m config/greeting   (from the history of keys)`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o kvGet
 		o.Define(env, flags)
@@ -51,6 +52,10 @@ of a page is an object: Items, More, and the -after of the next page in Next.
 		flags.StringVar(&o.separator, "separator", o.separator, "with -keys: truncate names after this `text`")
 		flags.IntVar(&o.page.Limit, "limit", 0, fmt.Sprintf("with -recurse or -keys: print a page of at most this `number` of keys, up to %d", api.MaxPageLimit))
 		flags.StringVar(&o.page.After, "after", "", "with -recurse or -keys: start the page after this `key`")
+		flags.Func("at", "print the value at this `time`, such as 10m (ago); requires the permissions of kv history", func(at string) error {
+			o.at = &at
+			return nil
+		})
 		flags.BoolVar(&o.base64, "base64", false, "print values in base64")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
 		return func(ctx context.Context, args []string) error {
@@ -69,6 +74,7 @@ type kvGet struct {
 	consistent, stale, raw, detailed, recurse, keys, base64, json bool
 	separator                                                     string
 	page                                                          api.Page
+	at                                                            *string // nil without -at
 }
 
 func (o *kvGet) run(ctx context.Context, args []string) error {
@@ -85,6 +91,9 @@ func (o *kvGet) run(ctx context.Context, args []string) error {
 	}
 	if o.page.Limit < 0 || o.page.Limit > api.MaxPageLimit {
 		return command.Usage("-limit %d: use a number from 1 to %d", o.page.Limit, api.MaxPageLimit)
+	}
+	if o.at != nil {
+		return o.getAt(ctx, key)
 	}
 	read := api.Read{Partition: o.Partition}
 	switch {
@@ -149,6 +158,36 @@ func (o *kvGet) run(ctx context.Context, args []string) error {
 	}
 	o.print(out, p)
 	return nil
+}
+
+// getAt prints a key from the history.
+func (o *kvGet) getAt(ctx context.Context, key string) error {
+	if o.recurse || o.keys {
+		return command.Usage("-at reads one key: to compare a prefix with an earlier time, use holdfast kv restore -dry-run")
+	}
+	if o.detailed || o.stale || o.consistent {
+		return command.Usage("-at cannot be combined with -detailed, -stale or -consistent")
+	}
+	point := api.KVRestorePoint{KVKeys: api.KVKeys{Key: key, Partition: o.Partition}}
+	if err := setTime(&point, *o.at); err != nil {
+		return err
+	}
+	return o.Call(ctx, func(ctx context.Context, c *api.Client) error {
+		past, err := c.GetAt(ctx, point)
+		switch {
+		case err != nil:
+			return err
+		case past.Version == nil:
+			return fmt.Errorf("the key %q did not exist at %s: holdfast kv history lists its changes", key, formatTime(past.At))
+		case o.json:
+			return command.PrintJSON(o.Env.Stdout, past)
+		case o.raw:
+			_, err := o.Env.Stdout.Write(past.Version.Value)
+			return err
+		}
+		o.print(o.Env.Stdout, api.KVPair{Key: key, Value: past.Version.Value})
+		return nil
+	})
 }
 
 // printPage prints a page as JSON, or else with text.

@@ -45,6 +45,9 @@ func (e *Endpoints) History(w http.ResponseWriter, r *http.Request, p *request.P
 	if r.Method == http.MethodDelete {
 		return e.apply(w, r, p, kv.PurgeHistory(keys))
 	}
+	if r.URL.Query().Has("at") {
+		return e.getAt(w, r, p, keys)
+	}
 	page, err := newHistoryPage(p)
 	if err != nil {
 		return err
@@ -74,6 +77,34 @@ func (e *Endpoints) History(w http.ResponseWriter, r *http.Request, p *request.P
 			out.Revisions, last = append(out.Revisions, revisionOf(&one)), position
 		}
 		return out, cmp.Or(pace.err, work.Spend(page.bytes))
+	})
+}
+
+// getAt responds with one key as it was at a time.
+func (e *Endpoints) getAt(w http.ResponseWriter, r *http.Request, p *request.Params, keys kv.KeySpan) error {
+	if keys.Prefix {
+		return request.BadRequest("?at reads one key: to compare a prefix with an earlier time, use GET /v1/kv-restore")
+	}
+	now := time.Now()
+	at, err := parseRestoreTime(r.URL.Query().Get("at"), now, true)
+	if err != nil {
+		return err
+	}
+	history, err := e.history(w, r, p, keys)
+	if err != nil {
+		return err
+	}
+	if err := checkPast(at, now, history); err != nil {
+		return err
+	}
+	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
+		pace := pacer{work: work}
+		version, covered := history.VersionAt(keys.Key, at, pace.step)
+		if !covered {
+			refusal := gapError(history, kv.RestorePoint{Keys: keys, At: at}, pace.step)
+			return nil, cmp.Or(pace.err, refusal)
+		}
+		return api.KVPast{At: at, Version: versionOf(version)}, pace.err
 	})
 }
 

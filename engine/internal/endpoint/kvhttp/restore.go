@@ -48,13 +48,21 @@ func (e *Endpoints) Restore(w http.ResponseWriter, r *http.Request, p *request.P
 	if err != nil {
 		return err
 	}
-	if point.At.After(now) && point.At.After(history.Usage().Clock) { // the leader's clock may be ahead of this server's
-		return request.BadRequest("%s is in the future: the server's time is %s", formatTime(point.At), formatTime(now))
+	if err := checkPast(point.At, now, history); err != nil {
+		return err
 	}
 	if r.Method == http.MethodPut {
 		return e.restore(w, r, p, point)
 	}
 	return writeDiff(w, r, p, history, point)
+}
+
+// checkPast refuses a time in the future. The leader's clock may be ahead of this server's.
+func checkPast(at, now time.Time, history kv.History) error {
+	if at.After(now) && at.After(history.Usage().Clock) {
+		return request.BadRequest("%s is in the future: the server's time is %s", formatTime(at), formatTime(now))
+	}
+	return nil
 }
 
 // parseRestoreTime parses a time, or a duration before now if relative is true.
