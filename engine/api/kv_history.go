@@ -83,6 +83,8 @@ type KVHistory struct {
 	// Since is as in KVHistoryStatus. Excluded means that a setting keeps the requested keys out of the history.
 	Since    time.Time
 	Excluded bool `json:",omitempty"`
+	// Gaps describes where changes after Since may be missing, such as `a setting excludes the prefix "secrets/"`.
+	Gaps []string `json:",omitempty"`
 	// Next is the Page.After of the following page, or empty.
 	Next string `json:",omitempty"`
 }
@@ -138,6 +140,27 @@ func (c *Client) KVHistory(ctx context.Context, o KVHistoryQuery) (history KVHis
 // PurgeKVHistory removes the history of keys. It requires operator write permission, and write permission on the keys.
 func (c *Client) PurgeKVHistory(ctx context.Context, keys KVKeys) error {
 	return c.callHistory(ctx, request{method: http.MethodDelete, path: kvHistoryPath + keys.Key, query: keys.query(Page{}), idempotent: true}, new(bool))
+}
+
+// KVPurged is the outcome of a purge.
+type KVPurged struct {
+	// Changes is how many changes of the keys the history had just before the purge. It is -1 from a server of 0.4.0.
+	Changes int
+	// Untouched is set if the request looks like a misspelling of other keys, which still have a history.
+	Untouched *KVKeys `json:",omitempty"`
+}
+
+// PurgeKVHistoryWithOutcome is PurgeKVHistory, and also reports what it has removed.
+func (c *Client) PurgeKVHistoryWithOutcome(ctx context.Context, keys KVKeys) (purged KVPurged, err error) {
+	q := keys.query(Page{})
+	q.Set("outcome", "")
+	var body json.RawMessage
+	err = c.callHistory(ctx, request{method: http.MethodDelete, path: kvHistoryPath + keys.Key, query: q, idempotent: true}, &body)
+	if err != nil || string(body) == "true" {
+		return KVPurged{Changes: -1}, err
+	}
+	err = json.Unmarshal(body, &purged)
+	return purged, err
 }
 
 // A KVRestorePoint is the state of keys at a time.

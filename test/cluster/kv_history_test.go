@@ -185,6 +185,7 @@ func TestKVHistoryAuthorsAndPermissions(t *testing.T) {
 		as := func(n int) string { return fmt.Sprintf("token=00000000-0000-4000-8000-00000000010%d", n) }
 		for n, rules := range []string{
 			writer + operator, writer, `key_prefix \"\" { policy = \"read\" }\n` + operator, writer + operator + `key \"app/secret\" { policy = \"deny\" }`,
+			`key \"app/\" { policy = \"write\" }\noperator = \"write\"`,
 		} {
 			c.expectResponse(a, "PUT /v1/acl/policy"+asRoot, fmt.Sprintf(`{"Name": "p%d", "Rules": "%s"}`, n, rules), http.StatusOK, "")
 			c.expectResponse(a, "PUT /v1/acl/token"+asRoot, fmt.Sprintf(`{"AccessorID": "00000000-0000-4000-8000-00000000020%d", "SecretID": "%s", "Policies": [{"Name": "p%[1]d"}]}`,
@@ -205,6 +206,9 @@ func TestKVHistoryAuthorsAndPermissions(t *testing.T) {
 			}
 		}
 		c.expectResponse(web, "DELETE /v1/kv-history/app/secret?"+as(0), "", http.StatusForbidden, "operator")
+		c.expectResponse(web, "DELETE /v1/kv-history/app/secret?outcome&"+as(0), "", http.StatusForbidden, "operator")
+		c.expectResponse(web, "DELETE /v1/kv-history/app/?outcome&"+as(4), "", http.StatusOK, `{"Changes":0}`)
+		c.expectResponse(web, "DELETE /v1/kv-history/app/"+asRoot+"&outcome", "", http.StatusOK, `"Untouched":{"Key":"app/","Recurse":true`)
 		c.expectResponse(web, "DELETE /v1/kv-history/app/secret"+asRoot, "", http.StatusOK, "true")
 		c.expectResponse(web, "GET /v1/kv-history/app/secret?"+as(0), "", http.StatusOK, `"Revisions":[]`)
 	})

@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -148,11 +149,14 @@ func (o *kvHistory) notes(h *api.KVHistory) (notes []string) {
 	switch {
 	case h.Excluded:
 		return []string{"A setting excludes these keys from the history."}
+	case len(h.Gaps) > 0:
+		notes = append(notes, "Changes may be missing: "+strings.Join(h.Gaps, "; ")+".")
 	case len(h.Revisions) == 0 && !o.query.Recurse:
 		return []string{"The history has no change of this key. It starts at " + formatTime(h.Since) + ". For a prefix, use -recurse."}
 	case len(h.Revisions) == 0:
 		return []string{"The history has no change of these keys. It starts at " + formatTime(h.Since) + "."}
-	case h.Next != "":
+	}
+	if h.Next != "" {
 		notes = append(notes, "There are older changes. Use -limit to list more.")
 	}
 	i := slices.IndexFunc(h.Revisions, func(r api.KVRevision) bool { return r.Action == api.KVDelete || r.Action == api.KVDeleteTree })
@@ -182,44 +186,6 @@ func preview(v *api.KVVersion) string {
 		text += fmt.Sprintf(" (flags %d)", v.Flags)
 	}
 	return text
-}
-
-var kvPurgeHistoryCommand = command.Command{
-	Synopsis: "Erase the earlier values of keys",
-	Usage:    "[options] KEY",
-	Help: `Removes a key's changes and earlier values from the history, and leaves its current value. The key
-can then not be restored to an earlier time. Backups, and the servers' logs and raft snapshots until
-they are replaced, still have the values, so also revoke a leaked secret.
-
-It requires operator write permission, and write permission on the keys.
-
-  $ holdfast kv purge-history app/password
-  $ holdfast kv purge-history -recurse app/secrets/`,
-	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
-		t := command.NewTarget(env, flags)
-		t.DefinePartition(flags)
-		recurse := flags.Bool("recurse", false, "purge every key with the prefix KEY")
-		approval := command.NewApproval(env, flags, command.RefuseUnattended)
-		return command.WithArg("KEY", func(ctx context.Context, key string) error {
-			keys := api.KVKeys{Key: key, Recurse: *recurse, Partition: t.Partition}
-			err := t.Perform(ctx, approval, func(_ context.Context, c *api.Client) (command.Change, error) {
-				return command.Change{
-					Question: command.Question{
-						Effects: []string{
-							"This erases who changed " + describeSelection(keys) + ", and all earlier values. It cannot be undone.",
-							"Backups and the servers' disks may still have the values, so also revoke a leaked secret.",
-						},
-						Text: "Purge this history?",
-					},
-					Apply: func(ctx context.Context) error { return c.PurgeKVHistory(ctx, keys) },
-				}, nil
-			})
-			if err == nil {
-				printable.Fprintf(env.Stdout, "Success! Purged the history of %s\n", describeSelection(keys))
-			}
-			return err
-		})
-	},
 }
 
 func describeSelection(keys api.KVKeys) string {

@@ -13,21 +13,35 @@ import (
 
 // restoreCommand returns the command that restores a point from the history, for the user to paste into a shell.
 func restoreCommand(p api.KVRestorePoint) string {
-	words := []string{"holdfast kv restore"}
-	if p.Partition != "" {
-		words = append(words, "-partition", shellWord(p.Partition))
-	}
+	var flags []string
 	if !p.Recurse {
-		words = append(words, "-exact")
+		flags = append(flags, "-exact")
 	}
 	for _, prefix := range p.Except {
-		words = append(words, "-except", shellWord(prefix))
+		flags = append(flags, "-except", shellWord(prefix))
 	}
-	words = append(words, "-at", formatTime(p.At))
-	if strings.HasPrefix(p.Key, "-") {
+	flags = append(flags, "-at", formatTime(p.At))
+	return commandFor("restore", p.KVKeys, flags...)
+}
+
+// purgeCommand returns the command that purges the history of keys.
+func purgeCommand(keys api.KVKeys) string {
+	if keys.Recurse {
+		return commandFor("purge-history", keys, "-recurse")
+	}
+	return commandFor("purge-history", keys)
+}
+
+func commandFor(subcommand string, keys api.KVKeys, flags ...string) string {
+	words := []string{"holdfast kv " + subcommand}
+	if keys.Partition != "" {
+		words = append(words, "-partition", shellWord(keys.Partition))
+	}
+	words = append(words, flags...)
+	if strings.HasPrefix(keys.Key, "-") {
 		words = append(words, "--")
 	}
-	return strings.Join(append(words, shellWord(p.Key)), " ")
+	return strings.Join(append(words, shellWord(keys.Key)), " ")
 }
 
 // shellWord quotes an argument. The result is printable, because escaping it once more would undo the quoting, and a shell

@@ -66,8 +66,9 @@
       async refresh() {
         const query = { recurse: scope.recurse, partition: scope.partition, deletions: parameters.deletions, after: parameters.after };
         const { value, stale } = await readLatest(kvPath(scope.key, "kv-history"), query);
-        patch(body, table(columns, value.Revisions, value.Excluded ? "A setting excludes these keys from the history." : "No changes."));
-        patch(facts, `The history starts at ${value.Since}. `, value.Next && link("Older changes", "history", { ...same, after: value.Next }));
+        patch(body, table(columns, value.Revisions, value.Excluded ? "A setting excludes these keys from the history." : value.Gaps ? "The history is incomplete." : "No changes."));
+        patch(facts, `The history starts at ${value.Since}. `, value.Gaps && `Changes may be missing: ${value.Gaps.join("; ")}. `,
+          value.Next && link("Older changes", "history", { ...same, after: value.Next }));
         return stale;
       },
     };

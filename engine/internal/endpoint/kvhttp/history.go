@@ -43,7 +43,7 @@ func (e *Endpoints) History(w http.ResponseWriter, r *http.Request, p *request.P
 		return err
 	}
 	if r.Method == http.MethodDelete {
-		return e.apply(w, r, p, kv.PurgeHistory(keys))
+		return e.purge(w, r, p, keys)
 	}
 	if r.URL.Query().Has("at") {
 		return e.getAt(w, r, p, keys)
@@ -64,6 +64,8 @@ func (e *Endpoints) History(w http.ResponseWriter, r *http.Request, p *request.P
 	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
 		out := api.KVHistory{Revisions: []api.KVRevision{}, Since: history.Usage().Start, Excluded: history.Excludes(keys)}
 		pace := pacer{work: work}
+		gaps, _ := history.Gaps(kv.RestorePoint{Keys: keys, At: out.Since}, pace.step)
+		out.Gaps = describeGaps(history, gaps)
 		var last revisionPosition
 		for one := range history.Revisions(keys, pace.step) {
 			position := revisionPosition{one.Time.UnixMicro(), one.Seq}

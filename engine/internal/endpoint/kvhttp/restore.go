@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -18,12 +17,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-)
-
-const (
-	// maxNamedGaps is how many gaps an error names.
-	maxNamedGaps = 5
-	omitAdvice   = "with -except, or ?except in the HTTP API"
 )
 
 // Restore serves /v1/kv-restore/<key>: GET shows what PUT would do.
@@ -127,50 +120,6 @@ func writeDiff(w http.ResponseWriter, r *http.Request, p *request.Params, histor
 		}
 		return out, cmp.Or(pace.err, work.Spend(page.bytes))
 	})
-}
-
-var gapReasons = map[kv.GapCause]string{
-	kv.GapEvicted:  "later changes of %s were evicted for lack of space",
-	kv.GapPurged:   "the history of %s was purged, or excluded for some time",
-	kv.GapExcluded: "a setting excludes %s",
-}
-
-// gapError explains why a history does not cover a point, and what would work instead.
-func gapError(history kv.History, point kv.RestorePoint, pace kv.Pace) error {
-	gaps, earliest := history.Gaps(point, pace)
-	var reasons []string
-	partial := len(gaps) > 0
-	for _, g := range gaps {
-		partial = partial && g.Keys != point.Keys
-		if g.Cause == kv.GapNotStarted {
-			reasons = []string{"it starts at " + formatTime(history.Usage().Start)}
-			break
-		}
-		if reason := fmt.Sprintf(gapReasons[g.Cause], describeSpan(g.Keys)); len(reasons) <= maxNamedGaps && !slices.Contains(reasons, reason) {
-			reasons = append(reasons, reason)
-		}
-	}
-	if len(reasons) > maxNamedGaps {
-		reasons[maxNamedGaps] = "and more"
-	}
-	text := fmt.Sprintf("the history does not cover %s at %s", describeSpan(point.Keys), formatTime(point.At))
-	if len(reasons) > 0 {
-		text += ": " + strings.Join(reasons, "; ")
-	}
-	if !earliest.IsZero() {
-		text += ". The earliest later time that it covers is " + formatTime(earliest)
-	}
-	if partial {
-		text += ". To restore the other keys, omit those " + omitAdvice
-	}
-	return request.Error(http.StatusConflict, text+". For any time that has a backup, use holdfast kv restore -from-backup")
-}
-
-func describeSpan(keys kv.KeySpan) string {
-	if keys.Prefix {
-		return "the prefix " + strconv.Quote(keys.Key)
-	}
-	return "the key " + strconv.Quote(keys.Key)
 }
 
 // restore leaves every decision to the state machine, which also knows the result of an earlier attempt of the request.
