@@ -223,6 +223,10 @@ type KVDiff struct {
 	// Differences are ordered by key. Next is the Page.After of the following page, or empty.
 	Differences []KVDifference
 	Next        string `json:",omitempty"`
+	// LaterLosses is set in the first page. It has the first differences of the later ones that overwrite or delete a key.
+	LaterLosses []KVDifference `json:",omitempty"`
+	// Final means that the history has no room for what the restore replaces. A restore near that limit can turn out to be final too.
+	Final bool `json:",omitempty"`
 }
 
 // Add counts a difference, without appending it.
@@ -254,8 +258,10 @@ func (c *Client) DiffKeys(ctx context.Context, p KVRestorePoint, page Page) (dif
 type KVRestored struct {
 	KVCounts
 	Index uint64
-	// UndoAt is the time to which a restore undoes this one.
+	// UndoAt is the time to which a restore undoes this one, unless Final is set.
 	UndoAt time.Time
+	// Final means that the history lacks some of what the restore has replaced.
+	Final bool `json:",omitempty"`
 }
 
 // RestoreKeys atomically returns keys to a restore point, whose At must be set. index is that of the diff. It changes nothing and

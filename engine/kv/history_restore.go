@@ -147,6 +147,24 @@ func (h History) Differences(p RestorePoint, pace Pace) (all []Difference, ok bo
 	return all, true
 }
 
+// TooLargeToUndo reports whether the history certainly has no room for what a restore of its Differences replaces.
+func (h History) TooLargeToUndo(all []Difference) bool {
+	var writes, deletions, growth int64
+	for i := range all {
+		d := &all[i]
+		growth += d.Growth()
+		switch {
+		case d.Past == nil:
+			deletions += undo.MinBytes(d.Current)
+		case d.Current == nil:
+			writes += undo.MinBytes(&Version{Key: d.Past.Key})
+		default:
+			writes += undo.MinBytes(d.Current)
+		}
+	}
+	return h.Enabled() && h.v.history.Exceeds(writes, deletions, h.v.bytes+growth)
+}
+
 // Unpaced is the Pace of a read that runs to its end.
 func Unpaced() bool { return true }
 

@@ -253,6 +253,40 @@ func TestKVHistorySettings(t *testing.T) {
 	})
 }
 
+// A restore says beforehand and afterwards whether it can be undone, and its first page has the keys that it would lose.
+func TestKVRestoreReportsLosses(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{})
+		c.awaitKVHistory()
+		c.setSetting(settings.HistoryMaxSize, "1")
+		client := c.apiClientWithToken("", c.Follower("default"))
+		for size, final := range map[int]bool{100 << 10: false, 300 << 10: true} {
+			prefix := fmt.Sprint(size, "/")
+			c.Put("a", prefix+"a", "old")
+			c.Put("a", prefix+"z", "old")
+			time.Sleep(time.Second) // virtual time
+			point := keysAt(prefix, time.Now())
+			time.Sleep(time.Second)
+			c.expectResponse(c.Node("a"), "DELETE /v1/kv/"+prefix+"a", "", http.StatusOK, "true")
+			c.Put("a", prefix+"z", strings.Repeat("v", size))
+
+			diff, err := client.DiffKeys(t.Context(), point, api.Page{Limit: 1})
+			if err != nil || len(diff.LaterLosses) != 1 || diff.LaterLosses[0].Key != prefix+"z" {
+				t.Fatalf("the diff has %d later losses: %v", len(diff.LaterLosses), err)
+			}
+			done, err := client.RestoreKeys(t.Context(), point, diff.Index)
+			if err != nil {
+				t.Fatal(err)
+			}
+			_, err = restoreKeys(t, client, keysAt(prefix, done.UndoAt))
+			if diff.Final != final || done.Final != final || (err != nil) != final {
+				t.Errorf("%d bytes: final beforehand: %t; afterwards: %t; the undo: %v", size, diff.Final, done.Final, err)
+			}
+		}
+	})
+}
+
 func TestKVRestoreWakesWatchesAndObeysQuotas(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -34,8 +34,7 @@ of a page is an object: Items, More, and the -after of the next page in Next.
   $ holdfast kv get -keys -separator / ""   (names only)
   $ holdfast kv get -keys -limit 100 -after config/a config/   (one page)
   $ holdfast kv get -json config/greeting   (with indexes and flags, value in base64)
-  $ holdfast kv get -consistent config/greeting
-  $ holdfast kv get -at 10m config/greeting   (from the history of keys)`,
+  $ holdfast kv get -consistent config/greeting`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o kvGet
 		o.Define(env, flags)

@@ -175,11 +175,12 @@ func (o *kvHistory) notes(h *api.KVHistory) (notes []string) {
 // formatTime returns a time of the history in the form that -at accepts.
 func formatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000000Z") }
 
+const previewBytes = 40
+
 // preview returns the start of a value.
 func preview(v *api.KVVersion) string {
-	const shown = 40
-	text := strconv.Quote(string(v.Value[:min(len(v.Value), shown)]))
-	if len(v.Value) > shown {
+	text := strconv.Quote(string(v.Value[:min(len(v.Value), previewBytes)]))
+	if len(v.Value) > previewBytes {
 		text += fmt.Sprintf("... (%d bytes)", len(v.Value))
 	}
 	if v.Flags != 0 {

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"net/http"
 	"slices"
 	"strings"
@@ -18,15 +17,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/pasttime"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
 )
 
 var kvRestoreCommand = command.Command{
-	Synopsis: "Return keys to an earlier state, and keep all other writes",
+	Synopsis: "Return the keys with a prefix to an earlier state",
 	Usage:    "[options] PREFIX",
 	Help: `Shows how the keys with a prefix differ from their state at a time, asks, and puts that state back.
-Keys that were created since are deleted. Nothing changes if an affected key is locked, or is written
-after the diff was shown: omit such keys with -except. Locks are not restored.
+That discards all later writes under the prefix, which the diff lists first. Nothing changes if an
+affected key is locked, or is written after the diff was shown: omit such keys with -except. Locks
+are not restored.
 
 The values come from the history of keys. That restore is atomic, and is refused unless the history
 covers all the keys. It requires operator read permission, and write permission on the keys.
@@ -145,6 +144,9 @@ func (o *kvRestore) restore(ctx context.Context, c *api.Client, source restoreSo
 		return command.PrintJSON(o.Env.Stdout, report)
 	}
 	if done := report.Result; done != nil {
+		if done.Final {
+			done.UndoAt = time.Time{}
+		}
 		fmt.Fprintf(o.Env.Stdout, "Success! Restored %s.\n%s\n", command.Count(done.Total(), "key"), undoAdvice(point, done.UndoAt))
 	}
 	return nil
@@ -170,40 +172,6 @@ func (o *kvRestore) confirmAndRestore(ctx context.Context, c *api.Client, source
 	return source.restore(ctx, c, diff)
 }
 
-func printDiff(out io.Writer, point api.KVRestorePoint, diff *api.KVDiff) {
-	shown := diff.Differences[:min(len(diff.Differences), shownDifferences)]
-	for _, d := range shown {
-		switch {
-		case d.Current == nil:
-			printable.Fprintf(out, "+ %s: %s\n", d.Key, preview(d.Restored))
-		case d.Restored == nil:
-			printable.Fprintf(out, "- %s: %s\n", d.Key, preview(d.Current))
-		default:
-			printable.Fprintf(out, "~ %s: %s -> %s\n", d.Key, preview(d.Current), preview(d.Restored))
-		}
-	}
-	if more := diff.Total() - len(shown); more > 0 {
-		fmt.Fprintf(out, "... and %d more, which -dry-run -json lists\n", more)
-	}
-	printable.Fprintf(out, "To return %s to %s: %d to create, %d to change, %d to delete.\n",
-		describeSelection(point.KVKeys), formatTime(diff.At), diff.Created, diff.Changed, diff.Deleted)
-	if mayLeaveFolder(point.KVKeys, shown, diff.Total()) {
-		printable.Fprintf(out, "Warning: the prefix does not end with a slash, so it also matches keys outside %q.\n", point.Key+"/")
-	}
-	if diff.WereLocked > 0 {
-		fmt.Fprintf(out, "A session held %s at that time. Locks are not restored.\n", command.Count(diff.WereLocked, "affected key"))
-	}
-}
-
-// mayLeaveFolder reports whether a restore may affect keys that its prefix would not match if it ended with a slash.
-func mayLeaveFolder(keys api.KVKeys, shown []api.KVDifference, total int) bool {
-	if !keys.Recurse || keys.Key == "" || strings.HasSuffix(keys.Key, "/") {
-		return false
-	}
-	outside := func(d api.KVDifference) bool { return d.Key != keys.Key && !strings.HasPrefix(d.Key, keys.Key+"/") }
-	return total > len(shown) || slices.ContainsFunc(shown, outside)
-}
-
 // mayHaveBeenApplied reports whether a write that has failed can have an effect. A server responds with 500 if its leader does not.
 func mayHaveBeenApplied(err error) bool {
 	refused, ok := errors.AsType[*api.Error](err)
@@ -221,7 +189,7 @@ func (s historySource) diff(ctx context.Context, c *api.Client, all bool) (api.K
 	read := func(ctx context.Context) (api.KVDiff, error) { return c.DiffKeys(ctx, s.point, page) }
 	diff, err := withTimeout(ctx, read)
 	for s.point.At = diff.At; err == nil && all && diff.Next != ""; {
-		page.After = diff.Next
+		page.After, diff.LaterLosses = diff.Next, nil
 		var next api.KVDiff
 		next, err = withTimeout(ctx, read)
 		diff.Differences, diff.Next = append(diff.Differences, next.Differences...), next.Next

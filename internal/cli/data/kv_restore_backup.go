@@ -205,7 +205,7 @@ func (s *backupSource) restore(ctx context.Context, c *api.Client, diff *api.KVD
 	if !undoAt.IsZero() && !s.historyCovers(ctx, c, undoAt) { // a large restore can evict its own first changes
 		undoAt = time.Time{}
 	}
-	return api.KVRestored{KVCounts: again.KVCounts, UndoAt: undoAt}, nil
+	return api.KVRestored{KVCounts: again.KVCounts, UndoAt: undoAt, Final: undoAt.IsZero()}, nil
 }
 
 func (s *backupSource) warnings(ctx context.Context, c *api.Client) []string {

@@ -76,3 +76,23 @@ func TestPartialRestore(t *testing.T) {
 		}
 	}
 }
+
+func TestPrintLines(t *testing.T) {
+	long := strings.Repeat("x", previewBytes)
+	for name, tc := range map[string]struct{ from, to, want string }{
+		"short values":       {"a", "b", ""},
+		"binary values":      {long + "\xff", long, ""},
+		"only flags differ":  {long + "a", long + "a", ""},
+		"text":               {long + "\na", long + "\nb", "    -a\n    +b\n"},
+		"JSON on one line":   {`{"` + long + `":0,"n":1}`, `{"` + long + `":0,"n":2}`, "    -\"n\": 1\n    +\"n\": 2\n"},
+		"only its spacing":   {`["` + long + `"]`, `[ "` + long + `"]`, `+[ "x`},
+		"control characters": {long, long + "\n\x1b[2J", `+\x1b[2J`},
+		"many lines":         {"", strings.Repeat("a\n", 100), "more lines\n"},
+	} {
+		var out strings.Builder
+		printLines(&out, []byte(tc.from), []byte(tc.to))
+		if got := out.String(); !strings.Contains(got, tc.want) || tc.want == "" && got != "" {
+			t.Errorf("%s: got %q, want %q in it", name, got, tc.want)
+		}
+	}
+}

@@ -89,7 +89,8 @@
       button.disabled = true;
       try {
         const { value } = await send("PUT", { at: plan.At, cas: plan.Index });
-        say("ok", `Restored ${plural(total(value), "key")}. `, link("Undo this restore", "restore", { ...scope, at: value.UndoAt }));
+        say("ok", `Restored ${plural(total(value), "key")}. `,
+          value.Final ? "The history cannot undo this." : link("Undo this restore", "restore", { ...scope, at: value.UndoAt }));
       } catch (error) {
         const refused = error instanceof APIError && error.status < 500;
         say("bad", explain(error), refused ? "" : " The keys may have been restored.", " Reload the page for a new diff.");
@@ -97,14 +98,16 @@
     }
 
     function show(plan) {
-      const n = total(plan), more = n - plan.Differences.length;
+      const shown = [...plan.Differences.filter((d) => d.Current), ...plan.LaterLosses ?? [], ...plan.Differences.filter((d) => !d.Current)];
+      const n = total(plan), more = n - shown.length;
       const button = h("button", { type: "button", disabled: plan.Locked > 0, onclick: () => restore(plan, button) }, `Restore ${plural(n, "key")}`);
       body.replaceChildren(...present([
         h("p", null, `To return to ${plan.At}: ${count(plan.Created)} to create, ${count(plan.Changed)} to change, ${count(plan.Deleted)} to delete.`,
           plan.Locked > 0 && ` A session holds ${plural(plan.Locked, "affected key")}. End it first, or omit its keys with holdfast kv restore -except.`,
-          plan.WereLocked > 0 && " Locks are not restored."),
+          plan.WereLocked > 0 && " Locks are not restored.",
+          plan.Final && " This restore is too large for the history to undo. To keep a way back, first save a snapshot."),
         n > 0 && h("div", { class: "actions" }, button), message,
-        table({ Key: (d) => mono(d.Key), "Will be": outcome, Change: (d) => diff(d.Current, d.Restored) }, plan.Differences, "The keys are as they were then."),
+        table({ Key: (d) => mono(d.Key), "Will be": outcome, Change: (d) => diff(d.Current, d.Restored) }, shown, "The keys are as they were then."),
         more > 0 && h("p", { class: "hint" }, `${plural(more, "more key")} will be restored too. holdfast kv restore -dry-run -json lists all.`),
       ]));
     }

@@ -19,6 +19,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
+// maxLaterLosses limits api.KVDiff.LaterLosses.
+const maxLaterLosses = 20
+
 // Restore serves /v1/kv-restore/<key>: GET shows what PUT would do.
 func (e *Endpoints) Restore(w http.ResponseWriter, r *http.Request, p *request.Params) error {
 	keys, err := spanOf(p)
@@ -104,7 +107,8 @@ func writeDiff(w http.ResponseWriter, r *http.Request, p *request.Params, histor
 			refusal := gapError(history, point, pace.step)
 			return nil, cmp.Or(pace.err, refusal)
 		}
-		out := api.KVDiff{At: point.At, Index: history.Index(), Differences: []api.KVDifference{}}
+		out := api.KVDiff{At: point.At, Index: history.Index(), Differences: []api.KVDifference{}, Final: history.TooLargeToUndo(all)}
+		losses := historyPage{left: maxLaterLosses}
 		for _, d := range all {
 			one := api.KVDifference{Key: d.Key, Current: versionOf(d.Current), Restored: versionOf(d.Past)}
 			out.Add(one)
@@ -117,8 +121,11 @@ func writeDiff(w http.ResponseWriter, r *http.Request, p *request.Params, histor
 			default: // escaped, because JSON would alter a key that is not UTF-8
 				out.Next = url.QueryEscape(out.Differences[len(out.Differences)-1].Key)
 			}
+			if after == "" && out.Next != "" && d.Current != nil && losses.takes(d.Key, d.Current, d.Past) {
+				out.LaterLosses = append(out.LaterLosses, one)
+			}
 		}
-		return out, cmp.Or(pace.err, work.Spend(page.bytes))
+		return out, cmp.Or(pace.err, work.Spend(page.bytes+losses.bytes))
 	})
 }
 
@@ -156,5 +163,11 @@ func (e *Endpoints) restore(w http.ResponseWriter, r *http.Request, p *request.P
 	counts := api.KVCounts{Created: int(done.Created), Changed: int(done.Changed), Deleted: int(done.Deleted)}
 	authz.AuditDetail(ctx, "keys", strconv.Itoa(counts.Total()))
 	e.guard.RecordRestore(ctx, p.Partition, point.Keys.Key, int64(counts.Total()), "to "+formatTime(point.At))
-	return request.WriteJSON(w, api.KVRestored{KVCounts: counts, Index: res.Index, UndoAt: done.Before}, p.Pretty)
+	out := api.KVRestored{KVCounts: counts, Index: res.Index, UndoAt: done.Before}
+	if history, _, err := e.guard.History(ctx, p.Partition, point.Keys, p.Consistency()); err == nil { // the restore has succeeded either way
+		point.At = done.Before
+		gaps, _ := history.Gaps(point, kv.Unpaced)
+		out.Final = len(gaps) > 0 || !history.Enabled()
+	}
+	return request.WriteJSON(w, out, p.Pretty)
 }

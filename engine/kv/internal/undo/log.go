@@ -134,6 +134,14 @@ func (l *Log) sortRecent() {
 
 func deletionsShare(limit int64) int64 { return limit - limit/8 }
 
+func (l *Log) writesShare() int64 { return l.policy.MaxBytes / 4 }
+
+// Exceeds reports whether Trim is certain to evict some of the records of one command, given the MinBytes of its writes and of its
+// deletions. Smaller commands can lose records too, depending on what else the log holds.
+func (l *Log) Exceeds(writes, deletions, live int64) bool {
+	return writes > l.writesShare() || writes+deletions > l.Limit(live)
+}
+
 // lastChange returns a time after which no key of a span has changed.
 func (l *Log) lastChange(span Span) (last uint64) {
 	for _, t := range l.trees() {
@@ -162,7 +170,7 @@ func (l *Log) Trim(live int64) {
 		l.sortRecent()
 	}
 	for {
-		t, excess := &l.writes, l.writes.bytes()-l.policy.MaxBytes/4
+		t, excess := &l.writes, l.writes.bytes()-l.writesShare()
 		if excess <= 0 || t.oldest() == 0 {
 			excess = l.Bytes() - limit
 			if over := l.deletions.bytes() - deletionsShare(limit); over > 0 && l.deletions.oldest() > 0 {

@@ -131,8 +131,11 @@ func (v *Version) textBytes() int64 {
 	return n + n/8
 }
 
+// MinBytes returns the size of a record of a version, without its author.
+func MinBytes(v *Version) int64 { return recordBytes + v.textBytes() }
+
 func (r *Record) bytes() int64 {
-	n := recordBytes + r.textBytes() + int64(len(r.Author.Accessor)+len(r.Author.Node))
+	n := MinBytes(&r.Version) + int64(len(r.Author.Accessor)+len(r.Author.Node))
 	if r.Sweep != nil {
 		n += r.Sweep.bytes
 	}
