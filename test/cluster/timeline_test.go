@@ -370,3 +370,18 @@ func TestDamagedTimeline(t *testing.T) {
 		}
 	})
 }
+
+// The timeline keeps the name of a setting, also after its reset.
+func TestSecretCannotNameASetting(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1, Configure: withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})})
+		a := c.Node("a")
+		accessor := c.createAppToken(a, `operator = "read"`)
+		const put, change = "PUT /v1/operator/settings?token=root", `{"settings": {"rate.token.%s": %s}}`
+		for _, value := range []string{`"10"`, "null"} {
+			c.expectResponse(a, put, fmt.Sprintf(change, appToken, value), http.StatusBadRequest, settings.TokenRate+accessor)
+			c.expectResponse(a, put, fmt.Sprintf(change, accessor, value), http.StatusOK, "true")
+		}
+	})
+}

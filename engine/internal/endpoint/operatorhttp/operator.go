@@ -100,6 +100,9 @@ func (e *Endpoints) Settings(w http.ResponseWriter, r *http.Request, p *request.
 		return request.BadRequest(`cannot parse the request body: %v: send {"settings": {"%s": "100ms"}}, with null for the default`,
 			err, kv.SettingUnhealthyOpThreshold)
 	}
+	if err := e.guard.RefuseSecretNames(r.Context(), change.Settings, e.cfg.Backend.Settings().Settings); err != nil {
+		return err
+	}
 	authz.AuditSettings(r.Context(), change.Settings)
 	cmd := kv.Command{Op: kv.OpSettings, Settings: change.Settings}
 	if err := cmd.Validate(); err != nil {
