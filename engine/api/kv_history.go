@@ -144,9 +144,10 @@ func (c *Client) PurgeKVHistory(ctx context.Context, keys KVKeys) error {
 
 // KVPurged is the outcome of a purge.
 type KVPurged struct {
-	// Changes is how many changes of the keys the history had just before the purge. It is -1 from a server of 0.4.0.
+	// Changes is how many changes of the keys the history had just before the purge. It is -1 if the server cannot tell.
 	Changes int
-	// Untouched is set if the request looks like a misspelling of other keys, which still have a history.
+	// Untouched is set if the request looks like a misspelling of other keys, which still have a history. If Changes
+	// is also 0, the request has had no effect.
 	Untouched *KVKeys `json:",omitempty"`
 }
 

@@ -153,3 +153,14 @@ func (h History) VersionAt(key string, at time.Time, pace Pace) (_ *Version, ok 
 	}
 	return nil, true
 }
+
+// Missing returns where the Revisions of keys may lack changes since the start of the history.
+func (h History) Missing(keys KeySpan) (gaps []Gap) {
+	if !h.Enabled() {
+		return nil
+	}
+	for _, g := range h.v.history.Gaps(undo.Query{Span: keys, At: h.v.history.Start(), Changes: true}) {
+		gaps = append(gaps, Gap{g.Span, g.Cause})
+	}
+	return gaps
+}

@@ -542,3 +542,20 @@ func TestGoldenHistory(t *testing.T) {
 	m.each(20_000, func(int) []Command { return []Command{randomChange(r)} })
 	golden(t, "checksums.level14.golden", fmt.Appendln(nil, checksumsOf(t, m.StateMachine), m.History().Usage().Bytes))
 }
+
+// A recursive deletion gives the state before it, but not the changes that were evicted after it.
+func TestMissingChangesAfterARecursiveDeletion(t *testing.T) {
+	r := newRecording(t, 0)
+	r.do(setKey("app/old", "v"))
+	r.do(SetHistory(HistoryPolicy{MaxBytes: 64 << 10, Room: math.MaxInt64}, r.now, time.Time{}))
+	start := prefixAt("app/", r.clock())
+	r.do(Command{Op: OpDeleteTree, Key: "app/"})
+	if missing := r.History().Missing(start.Keys); len(missing) > 0 {
+		t.Errorf("before any eviction: %v", missing)
+	}
+	r.fill("app/", 1000, nil)
+	gaps, _ := r.History().Gaps(start, Unpaced)
+	if missing := r.History().Missing(start.Keys); len(gaps) > 0 || len(missing) == 0 {
+		t.Errorf("a restore has the gaps %v, and the list %v", gaps, missing)
+	}
+}

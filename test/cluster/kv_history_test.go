@@ -119,7 +119,7 @@ func TestKVRestoreMatchesModel(t *testing.T) {
 			time.Sleep(10 * time.Millisecond)
 
 			earlier := past[step/2]
-			for key := range keys {
+			for key := range past[step*3/4].keys { // some did not exist earlier, and some no longer do
 				got, err := client.GetAt(t.Context(), api.KVRestorePoint{KVKeys: api.KVKeys{Key: key}, At: earlier.at})
 				want, existed := earlier.keys[key]
 				if err != nil || existed != (got.Version != nil) || existed && string(got.Version.Value) != want {
@@ -206,7 +206,7 @@ func TestKVHistoryAuthorsAndPermissions(t *testing.T) {
 			}
 		}
 		c.expectResponse(web, "DELETE /v1/kv-history/app/secret?"+as(0), "", http.StatusForbidden, "operator")
-		c.expectResponse(web, "DELETE /v1/kv-history/app/secret?outcome&"+as(0), "", http.StatusForbidden, "operator")
+		c.expectResponse(web, "DELETE /v1/kv-history/app/?outcome&"+as(0), "", http.StatusForbidden, "operator")
 		c.expectResponse(web, "DELETE /v1/kv-history/app/?outcome&"+as(4), "", http.StatusOK, `{"Changes":0}`)
 		c.expectResponse(web, "DELETE /v1/kv-history/app/"+asRoot+"&outcome", "", http.StatusOK, `"Untouched":{"Key":"app/","Recurse":true`)
 		c.expectResponse(web, "DELETE /v1/kv-history/app/secret"+asRoot, "", http.StatusOK, "true")

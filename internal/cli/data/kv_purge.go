@@ -70,7 +70,7 @@ func reportPurge(env *command.Env, keys api.KVKeys, purged api.KVPurged) error {
 	}
 	switch {
 	case purged.Changes == 0:
-		printable.Fprintf(env.Stdout, "Nothing was purged: the history has no change of %s\n", describeSelection(keys))
+		printable.Fprintf(env.Stdout, "The history had no change of %s to purge\n", describeSelection(keys))
 	case purged.Changes < 0:
 		printable.Fprintf(env.Stdout, "Success! Purged the history of %s\n", describeSelection(keys))
 	default:

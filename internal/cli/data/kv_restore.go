@@ -103,7 +103,8 @@ func (o *kvRestore) point(prefix string) (api.KVRestorePoint, error) {
 	case o.at == "":
 		return p, nil
 	}
-	return p, setTime(&p, o.at)
+	err := setTime(&p, o.at)
+	return p, err
 }
 
 // setTime gives a point the value of -at.
@@ -138,6 +139,7 @@ func (o *kvRestore) restore(ctx context.Context, c *api.Client, source restoreSo
 		if err != nil {
 			return err
 		}
+		done.Final = done.Final || diff.Final // a follower that is still applying the restore cannot tell
 		report.Result = &done
 	}
 	if o.json {

@@ -96,3 +96,17 @@ func TestPrintLines(t *testing.T) {
 		}
 	}
 }
+
+func TestDiffShowsTheLossesOfLaterPages(t *testing.T) {
+	v := &api.KVVersion{}
+	diff := api.KVDiff{
+		Differences: []api.KVDifference{{Key: "a", Restored: v}},
+		LaterLosses: []api.KVDifference{{Key: "z", Current: v}},
+		Final:       true,
+	}
+	var out strings.Builder
+	printDiff(&out, api.KVRestorePoint{}, &diff)
+	if got := out.String(); !strings.HasPrefix(got, "- z: \"\"\n+ a:") || !strings.Contains(got, "too large for the history to undo") {
+		t.Error(got)
+	}
+}

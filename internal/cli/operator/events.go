@@ -61,7 +61,9 @@ func pastTime(at *time.Time) func(string) error {
 		if errors.Is(err, pasttime.ErrZero) { // no bound
 			return nil
 		}
-		*at = parsed.Resolve(time.Now())
+		if err == nil {
+			*at = parsed.Resolve(time.Now())
+		}
 		return err
 	}
 }

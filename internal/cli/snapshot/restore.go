@@ -40,7 +40,7 @@ The cluster keeps serving, and each partition changes atomically. Indexes only r
 settings, including acl.enabled, do not change. The file is verified before anything changes.
 An encrypted file is decrypted here, in memory: the servers never receive the identity.
 
-To get back only some keys and keep all other writes, use holdfast kv restore. Its option
+To get back only some keys and leave the other keys, use holdfast kv restore. Its option
   -from-snapshot FILE takes them from a snapshot.
 
   $ holdfast snapshot restore backup.snap

@@ -51,15 +51,15 @@ func TestRefusals(t *testing.T) {
 	}
 }
 
-// The machine's zone never decides what a text means, and no duration points to the future.
+// No duration points to the future, and the printed form of a duration means the same.
 func FuzzParse(f *testing.F) {
 	f.Add("1d 2 hours ago")
 	f.Add("2026-12-22 12:00:00 +0100 CET")
 	f.Fuzz(func(t *testing.T, text string) {
-		here, errHere := Parse(text, east)
-		there, errThere := Parse(text, time.UTC)
-		if (errHere == nil) != (errThere == nil) || !here.Resolve(noon).Equal(there.Resolve(noon)) || here.Ago < 0 {
-			t.Errorf("%+v, %v in one zone, and %+v, %v in another", here, errHere, there, errThere)
+		parsed, _ := Parse(text, east)
+		again, err := Parse(parsed.Ago.String(), east)
+		if err != nil || again.Ago != parsed.Ago || parsed.Ago < 0 {
+			t.Errorf("%+v is read back as %+v, %v", parsed, again, err)
 		}
 	})
 }

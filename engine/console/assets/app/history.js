@@ -90,7 +90,7 @@
       try {
         const { value } = await send("PUT", { at: plan.At, cas: plan.Index });
         say("ok", `Restored ${plural(total(value), "key")}. `,
-          value.Final ? "The history cannot undo this." : link("Undo this restore", "restore", { ...scope, at: value.UndoAt }));
+          value.Final || plan.Final ? "The history cannot undo this." : link("Undo this restore", "restore", { ...scope, at: value.UndoAt }));
       } catch (error) {
         const refused = error instanceof APIError && error.status < 500;
         say("bad", explain(error), refused ? "" : " The keys may have been restored.", " Reload the page for a new diff.");

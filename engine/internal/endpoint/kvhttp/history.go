@@ -64,8 +64,7 @@ func (e *Endpoints) History(w http.ResponseWriter, r *http.Request, p *request.P
 	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
 		out := api.KVHistory{Revisions: []api.KVRevision{}, Since: history.Usage().Start, Excluded: history.Excludes(keys)}
 		pace := pacer{work: work}
-		gaps, _ := history.Gaps(kv.RestorePoint{Keys: keys, At: out.Since}, pace.step)
-		out.Gaps = describeGaps(history, gaps)
+		out.Gaps = describeGaps(history, history.Missing(keys))
 		var last revisionPosition
 		for one := range history.Revisions(keys, pace.step) {
 			position := revisionPosition{one.Time.UnixMicro(), one.Seq}

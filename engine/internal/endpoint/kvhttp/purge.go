@@ -4,10 +4,12 @@
 package kvhttp
 
 import (
+	"context"
 	"net/http"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -24,45 +26,76 @@ func (e *Endpoints) purge(w http.ResponseWriter, r *http.Request, p *request.Par
 	}
 	ctx := r.Context()
 	p.Stale = false
-	before, _, err := e.guard.History(ctx, p.Partition, keys, p.Consistency())
+	out, err := e.surveyPurge(ctx, p, keys)
+	if err != nil { // a server that is behind can still forward the purge, which is authorized by itself
+		out = api.KVPurged{Changes: -1}
+	}
+	if out.Changes == 0 && out.Untouched != nil { // the gap of a mistaken purge would prevent restores
+		err = e.guard.Check(ctx, acl.Operator, "", acl.Write)
+	} else {
+		err = request.ResultError(e.guard.Apply(ctx, p.Partition, cmd))
+	}
 	if err != nil {
 		return err
 	}
-	if err := request.ResultError(e.guard.Apply(ctx, p.Partition, cmd)); err != nil {
-		return err
-	}
-	meant := probablyMeant(keys)
-	var remaining *kv.History
-	if meant != keys {
-		if after, _, err := e.guard.History(ctx, p.Partition, meant, p.Consistency()); err == nil { // the token may not cover them
-			remaining = &after
-		}
-	}
-	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
-		pace := pacer{work: work}
-		out := api.KVPurged{Changes: countChanges(before, keys, pace.step)}
-		if remaining != nil && countChanges(*remaining, meant, pace.step) > 0 {
-			out.Untouched = &api.KVKeys{Key: meant.Key, Recurse: meant.Prefix, Partition: p.Partition}
-		}
-		return out, pace.err
-	})
+	return request.WriteJSON(w, out, p.Pretty)
 }
 
-// probablyMeant reads a name as a path in a shell, whose leading slash, trailing slash or wildcard is not part of a key.
-func probablyMeant(keys kv.KeySpan) kv.KeySpan {
+// surveyPurge determines what a purge would remove, and what it would leave.
+func (e *Endpoints) surveyPurge(ctx context.Context, p *request.Params, keys kv.KeySpan) (out api.KVPurged, err error) {
+	history, _, err := e.guard.History(ctx, p.Partition, keys, p.Consistency())
+	if err != nil {
+		return out, err
+	}
+	out.Changes, err = countChanges(ctx, history, keys)
+	if err != nil {
+		return out, err
+	}
+	meant := asPath(keys)
+	if meant == keys && !keys.Prefix && out.Changes == 0 {
+		version, known := history.VersionAt(keys.Key, history.Usage().Start, kv.Unpaced)
+		if known && version == nil { // no such key has existed or been purged
+			meant = kv.KeySpan{Key: keys.Key + "/", Prefix: true}
+		}
+	}
+	purged := 0
+	if meant.Contains(keys) {
+		purged = out.Changes
+	}
+	if meant != keys && e.visibleChanges(ctx, p, meant) > purged {
+		out.Untouched = &api.KVKeys{Key: meant.Key, Recurse: meant.Prefix, Partition: p.Partition}
+	}
+	return out, nil
+}
+
+// visibleChanges counts the changes of keys. It is zero if the caller may not see them.
+func (e *Endpoints) visibleChanges(ctx context.Context, p *request.Params, keys kv.KeySpan) int {
+	history, _, err := e.guard.History(ctx, p.Partition, keys, p.Consistency())
+	if err != nil {
+		return 0
+	}
+	changes, _ := countChanges(ctx, history, keys) // it fails only if the request has ended
+	return changes
+}
+
+// asPath reads a name as a path in a shell, whose leading slash, trailing slash or wildcard is not part of a key.
+func asPath(keys kv.KeySpan) kv.KeySpan {
 	name := strings.TrimRight(keys.Key, "*")
 	prefix := keys.Prefix || name != keys.Key || strings.HasSuffix(name, "/")
 	return kv.KeySpan{Key: strings.TrimLeft(name, "/"), Prefix: prefix}
 }
 
-// countChanges counts a recursive deletion once for each of the keys that the history has of it.
-func countChanges(history kv.History, keys kv.KeySpan, pace kv.Pace) (changes int) {
-	for one := range history.Revisions(keys, pace) {
-		if one.Keys.Prefix {
-			changes += max(one.Removed, 0)
-		} else {
+// countChanges counts what a purge removes. A recursive deletion counts once for each key that the history has of it.
+func countChanges(ctx context.Context, history kv.History, keys kv.KeySpan) (changes int, _ error) {
+	pace := pacer{work: cpugate.Begin(ctx)}
+	defer pace.work.Done()
+	for one := range history.Revisions(keys, pace.step) {
+		switch {
+		case one.Removed > 0:
+			changes += one.Removed
+		case keys.Contains(one.Keys):
 			changes++
 		}
 	}
-	return changes
+	return changes, pace.err
 }

@@ -18,6 +18,8 @@ type Query struct {
 	Span   Span
 	Except []string
 	At     uint64
+	// Changes asks for every change since At, for which the state that a sweep gives is no substitute.
+	Changes bool
 }
 
 func (q *Query) omits(s Span) bool {
@@ -90,7 +92,7 @@ func (l *Log) Gaps(q Query) []Gap {
 			}
 			for _, r := range recordsAfter(n.records, q.At) {
 				switch {
-				case r.Sweep == nil:
+				case r.Sweep == nil, q.Changes:
 				case r.Sweep.Omitted:
 					note(r.Span(), Evicted, r.Time)
 				default:
