@@ -19,6 +19,7 @@ func (g *Guard) RefuseSecretNames(ctx context.Context, change map[string]*string
 		if _, exists := current[name]; exists || !namesToken {
 			continue
 		}
+		id = strings.ToLower(strings.TrimSpace(id)) // the audit log also has invalid names
 		if accessor := g.accessor(ctx, id, true); accessor != "" && accessor != id {
 			return request.BadRequest("the name of the setting contains the secret of a token: use its accessor ID, as in %s", settings.TokenRate+accessor)
 		}
