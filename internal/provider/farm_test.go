@@ -204,7 +204,7 @@ func (p *farmPlatform) Destroy(_ context.Context, id string, _ func(string)) err
 	return nil
 }
 
-func (p *farmPlatform) Remove(_ context.Context, _, node string, _ func(string)) error {
+func (p *farmPlatform) Remove(_ context.Context, _, _, node string, _ func(string)) error {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	delete(p.farm.machines, node)

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -48,7 +49,7 @@ func (p Pool) asCluster(directory string) Cluster {
 		n.Voter = false
 		c.Nodes[name] = n
 	}
-	c.NodeMeta = map[string]string{spec.PoolKey: p.Name}
+	c.NodeMeta = map[string]string{platform.PoolKey: p.Name}
 	maps.Copy(c.NodeMeta, p.NodeMeta)
 	if c.SSH == nil && c.GCE == nil {
 		c.Local = &Local{Directory: directory}
@@ -103,8 +104,8 @@ func (v *validator) checkPool(p Pool) {
 	if d, err := time.ParseDuration(p.NodeTimeout); err != nil || d <= 0 {
 		v.refuse("node_timeout", what, fmt.Sprintf("node_timeout = %q: it is not a positive duration", p.NodeTimeout), "Write a number and a unit, such as 15m.")
 	}
-	if _, set := p.NodeMeta[spec.PoolKey]; set {
-		v.refuse("node_meta", what, "node_meta sets "+spec.PoolKey+", which holds the name of the pool", "Remove that key.")
+	if _, set := p.NodeMeta[platform.PoolKey]; set {
+		v.refuse("node_meta", what, "node_meta sets "+platform.PoolKey+", which holds the name of the pool", "Remove that key.")
 	}
 	if p.ClusterID == "" && v.known("cluster_id") {
 		v.refuse("cluster_id", what, "cluster_id is empty", "Write holdfast_cluster.NAME.id.")

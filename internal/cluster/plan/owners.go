@@ -29,6 +29,20 @@ func (o Owners) With(id string, nodes observe.Nodes) Owners {
 	return all
 }
 
+// WithMachines returns o plus what the machines record.
+func (o Owners) WithMachines(machines map[string]platform.Machine) Owners {
+	all := Owners{}
+	maps.Copy(all, o)
+	for name, m := range machines {
+		if len(m.Stores) > 0 {
+			all[name] = platform.Owner{HasStores: true}
+		} else if m.Pool != "" {
+			all[name] = platform.Owner{Pool: m.Pool, HasStores: o[name].HasStores}
+		}
+	}
+	return all
+}
+
 // CheckJoining refuses the first of the named nodes that belongs to a pool other than the allowed ones.
 func (o Owners) CheckJoining(names []string, allowed ...string) *problem.Error {
 	for _, name := range names {

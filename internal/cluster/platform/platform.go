@@ -99,6 +99,8 @@ type Machine struct {
 	Address  string
 	Stores   []Directory
 	SideDisk Directory
+	// Pool is the pool that the machine's record or stored spec names. Observe sets it, even if the agent does not respond.
+	Pool string `json:"-"`
 	// Rebooted holds the reboot triggers that an existing machine has served. Observe sets it on a platform that is not a
 	// Planner, or sets RebootedUnknown if the credentials cannot read it.
 	Rebooted        Triggers `json:",omitzero"`
@@ -152,7 +154,10 @@ type Platform interface {
 	// Remove removes a node's processes, its disks with all their data, and its record from the cluster with the given
 	// ID. Its server must already have left the cluster. Removing a missing node succeeds. progress is used as in
 	// Ensure. If the node keeps its data, the error matches problem.ErrNoAnswer or ErrReinstalled.
-	Remove(ctx context.Context, id, node string, progress func(string)) error
+	//
+	// pool is the caller's, as in Cluster. The inspection that precedes the removal applies CheckPool, because the machine
+	// may have booted, or been created, since the caller observed it.
+	Remove(ctx context.Context, id, pool, node string, progress func(string)) error
 	// Destroy stops engines and agents, and removes the machines, disks and files of the cluster with the given ID and
 	// nothing else. Destroying a missing cluster succeeds. progress is used as in Ensure.
 	Destroy(ctx context.Context, id string, progress func(string)) error

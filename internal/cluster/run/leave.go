@@ -58,7 +58,14 @@ func (w *Apply) nextRemoval(ctx context.Context) (*step.Step, error) {
 		return nil, nil
 	}
 	d := w.withLeaving()
-	name := plan.NextToLeave(plan.Nodes(d, observe.Agents(ctx, w.cluster(), d.Names())), w.leaving())
+	nodes := observe.Agents(ctx, w.cluster(), d.Names())
+	name := plan.NextToLeave(plan.Nodes(d, nodes), w.leaving())
+	owner := plan.Owners{}.With(w.ID, nodes)[name]
+	if err := platform.CheckPool(name, owner.Pool, ""); err != nil { // a failed apply has recorded the node, and its engine must keep running
+		w.Notices = append(w.Notices, keptForPool(err))
+		w.members.left = append(w.members.left, name)
+		return w.nextRemoval(ctx)
+	}
 	s := &step.Step{
 		Text: plan.Leaves(name, d.Nodes[name].Client).String(),
 		Do:   func(ctx context.Context) error { return w.remove(ctx, name) },
@@ -81,12 +88,15 @@ func (w *Apply) remove(ctx context.Context, name string) error {
 			return err
 		}
 	}
-	err := w.Leaving.From.Remove(ctx, w.ID, name, func(line string) { w.Step("%s", line) })
-	if errors.Is(err, problem.ErrNoAnswer) || errors.Is(err, platform.ErrReinstalled) { // either may be permanent, which must not block the removal
+	err := w.Leaving.From.Remove(ctx, w.ID, "", name, func(line string) { w.Step("%s", line) })
+	switch {
+	case errors.Is(err, platform.ErrOtherPool):
+		w.Notices = append(w.Notices, keptForPool(err))
+	case errors.Is(err, problem.ErrNoAnswer), errors.Is(err, platform.ErrReinstalled): // either may be permanent, which must not block the removal
 		w.Step("node %s: its machine was not cleaned up, and keeps its data", name)
 		hasCAKey := w.Want.HasOwnCA() && !slices.Contains(w.Leaving.Clients, name)
 		w.Notices = append(w.Notices, plan.NotErased(w.ID, name, hasCAKey, err))
-	} else if err != nil {
+	case err != nil:
 		return err
 	}
 	w.members.left = append(w.members.left, name)

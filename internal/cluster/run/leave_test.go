@@ -22,15 +22,16 @@ type removing struct {
 	err error
 }
 
-func (p removing) Remove(context.Context, string, string, func(string)) error { return p.err }
+func (p removing) Remove(context.Context, string, string, string, func(string)) error { return p.err }
 
 // A machine that cannot be cleaned up does not prevent the removal of its node. Terraform shows no steps, so only a notice
 // reaches the operator.
 func TestLeaverThatKeepsItsDataIsReported(t *testing.T) {
 	for cause, advice := range map[error]string{
-		nil:                     "",
-		sshhost.ErrUnreachable:  "agent remove -cluster-id 6f2d",
-		platform.ErrReinstalled: "Erase or delete",
+		nil:                                  "",
+		sshhost.ErrUnreachable:               "agent remove -cluster-id 6f2d",
+		platform.ErrReinstalled:              "Erase or delete",
+		platform.CheckPool("web", "app", ""): "remove it from that pool",
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			p := removing{&clustertest.Platform{}, cause}

@@ -14,26 +14,44 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// OwnersOf returns what manages the named nodes, by the platform's labels or else by their agents.
+// OwnersOf returns what manages the named nodes. It may include others.
 func OwnersOf(ctx context.Context, p platform.Platform, id string, names []string) (plan.Owners, error) {
-	if labeler, ok := p.(platform.Labeler); ok && len(names) > 0 {
+	if len(names) == 0 {
+		return plan.Owners{}, nil
+	}
+	labeled, err := labelsOf(ctx, p, id)
+	if err != nil {
+		return nil, err
+	}
+	if _, labels := p.(platform.Labeler); labels { // only a node without a pool's label may record more
+		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+			owner, exists := labeled[name]
+			return !exists || owner.Pool != ""
+		})
+	}
+	if len(names) == 0 {
+		return labeled, nil
+	}
+	machines, _ := p.Observe(ctx) // the platform checks a machine again before it changes it
+	return labeled.WithMachines(machines).With(id, observe.Agents(ctx, p, names)), nil
+}
+
+func labelsOf(ctx context.Context, p platform.Platform, id string) (plan.Owners, error) {
+	if labeler, ok := p.(platform.Labeler); ok {
 		return labeler.Owners(ctx, id)
 	}
-	return plan.Owners{}.With(id, observe.Agents(ctx, p, names)), nil
+	return plan.Owners{}, nil
 }
 
 // owners returns all that the labels, the machines and the agents record about the owners of nodes.
-func owners(ctx context.Context, p platform.Platform, id string, seen plan.Observation) (all plan.Owners, err error) {
-	if labeler, ok := p.(platform.Labeler); ok {
-		all, err = labeler.Owners(ctx, id)
-	}
-	all = all.With(id, seen.Nodes)
-	for name, m := range seen.Machines {
-		if len(m.Stores) > 0 {
-			all[name] = platform.Owner{HasStores: true}
-		}
-	}
-	return all, err
+func owners(ctx context.Context, p platform.Platform, id string, seen plan.Observation) (plan.Owners, error) {
+	labeled, err := labelsOf(ctx, p, id)
+	return labeled.WithMachines(seen.Machines).With(id, seen.Nodes), err
+}
+
+// keptForPool is the warning for a removal that has failed with platform.ErrOtherPool.
+func keptForPool(err error) problem.Error {
+	return problem.Error{What: "A node was not deleted", Why: problem.Of(err).Why, Next: "To delete it, remove it from that pool."}
 }
 
 // removable returns those of the named nodes that are known to be the pool's, or that hold nothing. It warns of the others.

@@ -152,10 +152,13 @@ func (p *Pool) Converge(ctx context.Context) error {
 		Next: "Fix the cause, remove these nodes, or raise max_failures. Completed steps are kept, and the next apply resumes from here."}
 }
 
-// reconnect lets all nodes that respond follow the cluster, even those that the rollout will not reach. It disturbs none.
+// reconnect lets all nodes that respond follow the cluster and name the pool, even those that the rollout will not reach.
+// It disturbs none.
 func (p *Pool) reconnect(ctx context.Context) {
 	members := plan.Owners{}.With(p.ID, p.seen.Nodes)
-	behind := slices.DeleteFunc(slices.Sorted(maps.Keys(members)), func(name string) bool { return !p.Servers.Disconnects(p.seen.Nodes[name].Status) })
+	behind := slices.DeleteFunc(slices.Sorted(maps.Keys(members)), func(name string) bool {
+		return members[name].Pool != "" && !p.Servers.Disconnects(p.seen.Nodes[name].Status)
+	})
 	failed, _ := window{size: p.Want.Pool.BatchSize, undisturbed: behind}.run(ctx, p.reconnectNode)
 	for _, name := range slices.Sorted(maps.Keys(failed)) {
 		p.Step("node %s: it follows the cluster only in its turn: %v", name, failed[name])
@@ -237,22 +240,34 @@ func (p *Pool) Remove(ctx context.Context, from platform.Platform, names []strin
 		return err
 	}
 	failed, _ := window{size: p.Want.Pool.BatchSize, undisturbed: nodes.Names()}.run(ctx, func(ctx context.Context, name string) error {
-		ctx, cancel := context.WithTimeout(ctx, p.Want.Pool.NodeTimeout)
-		defer cancel()
-		p.Step("%s", plan.Leaves(name, true))
-		w := &Apply{Platform: p.Servers.Platform, Leaving: Leaving{From: from}, Step: p.Step}
-		if s := nodes[name].Status.Spec; s == nil || (s.Cluster.ID == p.ID && s.Node == name) { // a mistyped address may be that of another node
-			w.forget(ctx, name, p.Servers.Nodes)
-		}
-		return from.Remove(ctx, p.ID, name, w.report)
+		return p.removeNode(ctx, from, name)
 	})
 	errs := []error{context.Cause(ctx)}
 	for _, name := range slices.Sorted(maps.Keys(failed)) {
-		if p.Want.Location.Machines != nil && errors.Is(failed[name], problem.ErrNoAnswer) { // that may be permanent
-			p.Notices = append(p.Notices, plan.NotErased(p.ID, name, false, failed[name]))
-		} else {
-			errs = append(errs, failed[name])
+		switch err := failed[name]; {
+		case errors.Is(err, platform.ErrOtherPool):
+			p.Notices = append(p.Notices, keptForPool(err))
+		case p.Want.Location.Machines != nil && errors.Is(err, problem.ErrNoAnswer): // that may be permanent
+			p.Notices = append(p.Notices, plan.NotErased(p.ID, name, false, err))
+		default:
+			errs = append(errs, err)
 		}
 	}
 	return errors.Join(errs...)
+}
+
+// removeNode checks the owner again, because another pool of the same apply may have created the node by now.
+func (p *Pool) removeNode(ctx context.Context, from platform.Platform, name string) error {
+	ctx, cancel := context.WithTimeout(ctx, p.Want.Pool.NodeTimeout)
+	defer cancel()
+	p.Step("%s", plan.Leaves(name, true))
+	w := &Apply{Platform: p.Servers.Platform, Leaving: Leaving{From: from}, Step: p.Step}
+	s := observe.Agents(ctx, from, []string{name})[name].Status.Spec
+	if s == nil || (s.Cluster.ID == p.ID && s.Node == name) { // a mistyped address may be that of another node
+		if err := platform.CheckPool(name, spec.PoolOf(s), p.Want.Pool.Name); err != nil {
+			return err
+		}
+		w.forget(ctx, name, p.Servers.Nodes)
+	}
+	return from.Remove(ctx, p.ID, p.Want.Pool.Name, name, w.report)
 }

@@ -64,15 +64,29 @@ func TestPoolRemovesSilentNodeOnlyWithEvidence(t *testing.T) {
 }
 
 func TestPoolNodeJoinsNothingElse(t *testing.T) {
-	p := labeled{machineX(), plan.Owners{"x": {Pool: "db"}}}
-	u := plan.Update{Old: clustertest.ThreeNodes(), Want: clustertest.ThreeNodes()}
-	u.Want.Nodes["x"] = spec.Node{Client: true}
-	seen := ObserveUpdate(t.Context(), Target{Location: p}, u, plan.Observation{})
-	if errs := plan.Compute(u, seen).Errors; len(errs) != 1 || !strings.Contains(errs[0].Why, "the pool db") {
-		t.Errorf("the cluster's plan has the errors %v", errs)
+	recorded := &clustertest.Platform{Machines: map[string]platform.Machine{"x": {Name: "x", Pool: "db"}}}
+	for name, p := range map[string]platform.Platform{
+		"label":        labeled{machineX(), plan.Owners{"x": {Pool: "db"}}},
+		"record":       recorded,
+		"no label yet": labeled{recorded, plan.Owners{"x": {}}},
+	} {
+		u := plan.Update{Old: clustertest.ThreeNodes(), Want: clustertest.ThreeNodes()}
+		u.Want.Nodes["x"] = spec.Node{Client: true}
+		seen := ObserveUpdate(t.Context(), Target{Location: p}, u, plan.Observation{})
+		if errs := plan.Compute(u, seen).Errors; len(errs) != 1 || !strings.Contains(errs[0].Why, "the pool db") {
+			t.Errorf("%s: the cluster's plan has the errors %v", name, errs)
+		}
+		if web := poolOfX(t); web.Servers.Conflict(web.Want, seen.Owners) == nil {
+			t.Errorf("%s: another pool accepts the node", name)
+		}
 	}
-	if web := poolOfX(t); web.Servers.Conflict(web.Want, p.owners) == nil {
-		t.Error("another pool accepts the node")
+}
+
+func TestPoolKeepsNodeThatAnotherHasJustCreated(t *testing.T) {
+	p := poolOfX(t)
+	from := removing{&clustertest.Platform{}, platform.CheckPool("x", "db", "web")}
+	if err := p.Remove(t.Context(), from, []string{"x"}); err != nil || len(p.Notices) != 1 || !strings.Contains(p.Notices[0].Why, "the pool db") {
+		t.Errorf("the notices are %v: %v", p.Notices, err)
 	}
 }
 

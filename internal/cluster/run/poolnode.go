@@ -15,6 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -31,7 +33,7 @@ func (p *Pool) node(name string) poolNode {
 		Secrets: p.Secrets, Certificates: p.Certificates, Step: p.Step, made: p.seen.Machines}}
 }
 
-// reconnectNode gives a node the cluster's own CA and its servers, and leaves the rest of its spec as it is.
+// reconnectNode gives a node the cluster's own CA, its servers and the pool's name, and leaves the rest of its spec as it is.
 func (p *Pool) reconnectNode(ctx context.Context, name string) error {
 	ctx, cancel := context.WithTimeout(ctx, p.Want.Pool.NodeTimeout)
 	defer cancel()
@@ -46,15 +48,23 @@ func (p *Pool) reconnectNode(ctx context.Context, name string) error {
 	if err != nil || st.Spec == nil {
 		return err
 	}
+	pool := spec.PoolOf(st.Spec)
+	if err := platform.CheckPool(name, pool, p.Want.Pool.Name); err != nil {
+		return err
+	}
 	if n.Want.HasOwnCA() {
 		if err := n.followCA(ctx); err != nil {
 			return err
 		}
 	}
-	if slices.Equal(st.Spec.Servers, p.Servers.Servers) {
+	if pool != "" && slices.Equal(st.Spec.Servers, p.Servers.Servers) {
 		return nil
 	}
 	st.Spec.Servers = p.Servers.Servers
+	if st.Spec.NodeMeta == nil {
+		st.Spec.NodeMeta = map[string]string{}
+	}
+	st.Spec.NodeMeta[platform.PoolKey] = p.Want.Pool.Name
 	due, err := n.dueSteps(ctx, st.Spec, nil)
 	if err != nil {
 		return err

@@ -7,10 +7,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
-
-// PoolKey is the key of the node metadata that names a node's pool.
-const PoolKey = "holdfast-pool"
 
 // Pool describes client nodes that are planned and applied without their servers.
 type Pool struct {
@@ -30,7 +28,7 @@ func PoolOf(s *agentapi.Spec) string {
 	if !s.IsClient() {
 		return ""
 	}
-	return s.NodeMeta[PoolKey]
+	return s.NodeMeta[platform.PoolKey]
 }
 
 // Only returns d without the nodes other than the named one.

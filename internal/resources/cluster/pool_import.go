@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config/steps"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
@@ -67,7 +68,7 @@ func (r *Pool) find(ctx context.Context, id string) (*importedCluster, spec.Loca
 			Next: "Check the name. Over SSH, add the machines of the pool to the location."}
 	}
 	s := nodes[nodes.Names()[0]].Status.Spec
-	delete(s.NodeMeta, spec.PoolKey)
+	delete(s.NodeMeta, platform.PoolKey)
 	f := &importedCluster{id: found.ID, Cluster: spec.Cluster{Name: pool, Nodes: map[string]spec.Node{}, Options: s.Options, Ports: s.Ports,
 		HTTPHosts: s.HTTPHosts, Log: s.Log, ServerRules: s.ServerRules, TLS: s.TLS, Provision: s.Provision}}
 	for name := range nodes {

@@ -30,7 +30,7 @@ func TestAddressIsKept(t *testing.T) {
 		t.Errorf("the address changed from %s to %s", before["a"].Address, after["a"].Address)
 	}
 	gone()
-	if err := c.open().Remove(t.Context(), modeltest.ClusterID, "a", nil); err != nil || len(c.project().Reserved) > 0 {
+	if err := c.open().Remove(t.Context(), modeltest.ClusterID, "", "a", nil); err != nil || len(c.project().Reserved) > 0 {
 		t.Errorf("%v; still reserved: %v", err, c.project().Reserved)
 	}
 }

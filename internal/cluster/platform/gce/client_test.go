@@ -5,6 +5,7 @@ package gce
 
 import (
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -42,12 +43,28 @@ func TestClient(t *testing.T) {
 	if again := c.ensure(p, cluster); again["d"].Address != made["d"].Address || !strings.Contains(c.machines()["d"], "RUNNING") {
 		t.Errorf("d was at %s, and is at %s: %v", made["d"].Address, again["d"].Address, c.machines())
 	}
-	if err := p.Remove(t.Context(), modeltest.ClusterID, "d", nil); err != nil {
+	if err := p.Remove(t.Context(), modeltest.ClusterID, "", "d", nil); err != nil {
 		t.Error(err)
 	}
 	for _, line := range summary(c.project()) {
 		if strings.Contains(line, "node d") {
 			t.Errorf("left: %s", line)
 		}
+	}
+}
+
+func TestOnlyItsPoolRemovesNode(t *testing.T) {
+	c := newCloud(t, emulator.Config{})
+	p := c.open()
+	c.ensure(p, modeltest.Cluster("a"))
+	pool := modeltest.Cluster("b")
+	pool.Pool = "web"
+	pool.Nodes[0].Client = true
+	c.ensure(p, pool)
+	if err := p.Remove(t.Context(), pool.ID, "db", "b", nil); !errors.Is(err, platform.ErrOtherPool) || c.machines()["b"] == "" {
+		t.Errorf("another pool leaves %v: %v", c.machines(), err)
+	}
+	if err := p.Remove(t.Context(), pool.ID, "web", "b", nil); err != nil || c.machines()["b"] != "" {
+		t.Errorf("its pool leaves %v: %v", c.machines(), err)
 	}
 }

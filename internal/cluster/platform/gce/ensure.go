@@ -295,10 +295,13 @@ func (p *Platform) destroy(ctx context.Context, id string) error {
 }
 
 // remove deletes one node's machine, and then its address and disks. Shared resources, such as firewall rules, remain.
-func (p *Platform) remove(ctx context.Context, id, node string) error {
+func (p *Platform) remove(ctx context.Context, id, pool, node string) error {
 	begun := false
 	_, err := p.converge(ctx, id, func(have model.Observed) (model.Plan, error) {
 		have = have.Of(id).Node(node)
+		if err := platform.CheckPool(node, have.Owners()[node].Pool, pool); err != nil {
+			return model.Plan{}, err
+		}
 		if !begun {
 			if err := have.CheckComplete("not all resources can be removed"); err != nil {
 				return model.Plan{}, err

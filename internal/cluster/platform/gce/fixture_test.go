@@ -138,7 +138,7 @@ func (a agentAt) DialAgent(ctx context.Context) (net.Conn, error) {
 	return new(net.Dialer).DialContext(ctx, "tcp", a.address)
 }
 
-func (m *reached) Remove(context.Context, string, string, func(string)) error { return nil }
+func (m *reached) Remove(context.Context, string, string, string, func(string)) error { return nil }
 
 func (m *reached) Preflight(context.Context, platform.Cluster) error { return nil }
 

@@ -465,9 +465,9 @@ func (p *Platform) Destroy(ctx context.Context, id string, progress func(string)
 }
 
 // Remove implements platform.Platform.
-func (p *Platform) Remove(ctx context.Context, id, node string, progress func(string)) error {
+func (p *Platform) Remove(ctx context.Context, id, pool, node string, progress func(string)) error {
 	defer p.progress.To(progress)()
-	return p.remove(ctx, id, node)
+	return p.remove(ctx, id, pool, node)
 }
 
 // Find returns the cluster at the platform's location, or nil if it does not exist or is partially destroyed.

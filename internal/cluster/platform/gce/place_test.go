@@ -37,7 +37,7 @@ func TestZones(t *testing.T) {
 			case "apply":
 				return c.applyZones(d)
 			case "remove":
-				if err := c.open().Remove(t.Context(), modeltest.ClusterID, word, nil); err != nil {
+				if err := c.open().Remove(t.Context(), modeltest.ClusterID, "", word, nil); err != nil {
 					return modeltest.Refusal(err)
 				}
 			case "out", "back":

@@ -69,7 +69,7 @@ func TestOwnZoneOut(t *testing.T) {
 	}
 	for what, remove := range map[string]func() error{
 		"the cluster": func() error { return p.Destroy(t.Context(), modeltest.ClusterID, nil) },
-		"the node":    func() error { return p.Remove(t.Context(), modeltest.ClusterID, "a", nil) },
+		"the node":    func() error { return p.Remove(t.Context(), modeltest.ClusterID, "", "a", nil) },
 	} {
 		if err := remove(); !errors.Is(err, model.ErrZoneUnresponsive) {
 			t.Errorf("%s: %v", what, err)

@@ -95,7 +95,7 @@ func (l *Local) dismantle(ctx context.Context, rec *record, say say) error {
 }
 
 // Remove implements platform.Platform. As in Destroy, the record is updated last.
-func (l *Local) Remove(ctx context.Context, id, node string, progress func(string)) (err error) {
+func (l *Local) Remove(ctx context.Context, id, pool, node string, progress func(string)) (err error) {
 	say := steps(progress)
 	unlock, err := l.lock(ctx, say)
 	if errors.Is(err, os.ErrNotExist) { // the node was destroyed with its cluster
@@ -111,6 +111,9 @@ func (l *Local) Remove(ctx context.Context, id, node string, progress func(strin
 	}
 	if _, there := rec.Nodes[node]; !there || rec.ID != id {
 		return nil
+	}
+	if err := platform.CheckPool(node, l.poolOf(rec, node), pool); err != nil {
+		return err
 	}
 	if err := l.clear(ctx, rec, []platform.Node{{Name: node}}, say); err != nil {
 		return err

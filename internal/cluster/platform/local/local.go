@@ -208,8 +208,10 @@ func (l *Local) makeDisks(ctx context.Context, rec *record, nodes []platform.Nod
 	}
 	changed := false
 	for _, n := range nodes {
-		changed = changed || !rec.Nodes[n.Name].Made
-		rec.Nodes[n.Name] = nodeRecord{Address: rec.Nodes[n.Name].Address, Made: true, Client: n.Client}
+		node := rec.Nodes[n.Name]
+		changed = changed || !node.Made
+		node.Made = true
+		rec.Nodes[n.Name] = node
 	}
 	if !changed {
 		return nil
@@ -267,7 +269,7 @@ func (l *Local) ensureNode(ctx context.Context, rec *record, node, binary string
 
 // machine returns the current state of a node's machine.
 func (l *Local) machine(rec *record, node string) (platform.Machine, error) {
-	m := platform.Machine{Name: node, Address: rec.Nodes[node].Address}
+	m := platform.Machine{Name: node, Address: rec.Nodes[node].Address, Pool: l.poolOf(rec, node)}
 	for _, v := range l.volumes(rec, node) {
 		d := platform.Directory{Path: filepath.Join(v.point, "store"), SizeBytes: v.disk.SizeBytes, FileSystem: v.disk.FileSystem}
 		if rec.Mode == modeRoot {

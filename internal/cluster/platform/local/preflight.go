@@ -118,6 +118,11 @@ func (l *Local) prepare(rec *record, c platform.Cluster, excluded ...int) (*reco
 	if err != nil {
 		return nil, err
 	}
+	for _, n := range c.Nodes {
+		if err := platform.CheckPool(n.Name, l.poolOf(next, n.Name), c.Pool); err != nil {
+			return nil, err
+		}
+	}
 	candidates := slices.DeleteFunc(l.networks(), func(x int) bool { return slices.Contains(excluded, x) })
 	return assign(next, candidates, func(node string, addr netip.Addr, ports agentapi.Ports) error {
 		// The busy port of an existing client node must not block the others. Its engine reports it.

@@ -29,6 +29,7 @@ const (
 	recordVersion    = 1 // readable by the first release
 	ownershipVersion = 2 // adds the ownership record
 	clientVersion    = 3 // adds client nodes
+	poolVersion      = 4 // adds the pools of nodes
 )
 
 // Modes of a cluster's disks.
@@ -84,6 +85,8 @@ type nodeRecord struct {
 	Made bool `json:"made,omitempty"`
 	// Client marks a node without disks. It was added in version 3.
 	Client bool `json:"client,omitempty"`
+	// Pool is the pool that created the node. It was added in version 4.
+	Pool string `json:"pool,omitempty"`
 }
 
 func (r *record) equal(o *record) bool { return reflect.DeepEqual(r, o) }
@@ -129,8 +132,8 @@ func decodeRecord(b []byte) (*record, error) {
 	switch {
 	case head.Format != recordFormat:
 		return nil, fmt.Errorf("%w: format %q, want %q", errRecord, head.Format, recordFormat)
-	case head.Version < recordVersion || head.Version > clientVersion:
-		return nil, fmt.Errorf("%w: version %d, but this provider supports %d", errNewer, head.Version, clientVersion)
+	case head.Version < recordVersion || head.Version > poolVersion:
+		return nil, fmt.Errorf("%w: version %d, but this provider supports %d", errNewer, head.Version, poolVersion)
 	}
 	var r record
 	dec := json.NewDecoder(bytes.NewReader(b))
@@ -272,6 +275,11 @@ func (l *Local) save(rec *record) error {
 	if rec.servers() < len(rec.Nodes) {
 		rec.Version = clientVersion
 	}
+	for _, n := range rec.Nodes {
+		if n.Pool != "" {
+			rec.Version = poolVersion
+		}
+	}
 	err := atomicfile.WriteJSON(l.recordPath(), rec)
 	if err == nil {
 		err = os.MkdirAll(l.binDir(), 0o755)
@@ -342,7 +350,7 @@ func merge(rec *record, c platform.Cluster, mode string) (*record, error) {
 			return nil, refuse(errChanged, "node "+n.Name, kind[was.Client], kind[n.Client], "Remove the node, and add it again.")
 		}
 		if !ok {
-			next.Nodes[n.Name] = nodeRecord{Client: n.Client}
+			next.Nodes[n.Name] = nodeRecord{Client: n.Client, Pool: c.Pool}
 		}
 	}
 	return next, nil

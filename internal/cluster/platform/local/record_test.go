@@ -88,8 +88,8 @@ func TestDecodeRecordRefuses(t *testing.T) {
 		want           error
 	}{
 		{"other file", recordFormat, "something-else", errRecord},
-		{"later version", `"version": 1`, `"version": 4`, errNewer},
-		{"later version with more in it", `"version": 1`, `"version": 4, "colour": "red"`, errNewer},
+		{"later version", `"version": 1`, `"version": 5`, errNewer},
+		{"later version with more in it", `"version": 1`, `"version": 5, "colour": "red"`, errNewer},
 		{"unknown key", `"network": 7`, `"network": 7, "colour": "red"`, errRecord},
 		{"no name", `"orders"`, `""`, errRecord},
 		{"unknown mode", "loop devices", "tapes", errRecord},
@@ -239,7 +239,7 @@ func TestUnusableDirectory(t *testing.T) {
 		{name: "half a record", files: map[string]string{"cluster.json": goldenRecord[:100]}, want: errRecord, words: []string{"unexpected end", "from a copy", "remove it"}},
 		{name: "an empty record", files: map[string]string{"cluster.json": ""}, want: errRecord},
 		{name: "a garbage record", files: map[string]string{"cluster.json": "\x00\x00\x00"}, want: errRecord},
-		{name: "a later record", files: map[string]string{"cluster.json": strings.Replace(goldenRecord, `"version": 1`, `"version": 9`, 1)}, want: errNewer, words: []string{"version 9", "this provider supports 3"}},
+		{name: "a later record", files: map[string]string{"cluster.json": strings.Replace(goldenRecord, `"version": 1`, `"version": 9`, 1)}, want: errNewer, words: []string{"version 9", "this provider supports 4"}},
 		{name: "a record that is a directory", files: map[string]string{"cluster.json/x": ""}, words: []string{"is a directory"}},
 		{name: "a file", files: nil, words: []string{"not a directory"}},
 	} {

@@ -7,7 +7,6 @@ package local
 
 import (
 	"cmp"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -108,14 +107,8 @@ func (l *Local) images() ([]string, error) {
 // clusterFromSpecs returns the cluster's name and ID from the first stored node spec, or empty strings if no node has one.
 func (l *Local) clusterFromSpecs(rec *record) (name, id string) {
 	for _, node := range slices.Sorted(maps.Keys(rec.Nodes)) {
-		var kept struct {
-			Spec struct {
-				Cluster struct{ Name, ID string }
-			}
-		}
-		b, err := os.ReadFile(filepath.Join(l.nodeDir(node), "spec.json"))
-		if err == nil && json.Unmarshal(b, &kept) == nil && kept.Spec.Cluster.ID != "" {
-			return kept.Spec.Cluster.Name, kept.Spec.Cluster.ID
+		if c := l.readSpec(node).Cluster; c.ID != "" {
+			return c.Name, c.ID
 		}
 	}
 	return "", ""

@@ -82,7 +82,10 @@ func (n *node) claim(ctx context.Context, rec *record) error {
 	if err != nil {
 		return err
 	}
-	return f.checkUsableAs(rec.Cluster, platform.Node{Name: rec.Node}, nil)
+	if err := f.checkUsableAs(rec.Cluster, platform.Node{Name: rec.Node}, nil); err != nil {
+		return err
+	}
+	return platform.CheckPool(rec.Node, f.pool, rec.Pool)
 }
 
 // write writes the record. If claim is true and a record exists, it returns errOther.

@@ -147,7 +147,7 @@ func TestDecodeRecordRefuses(t *testing.T) {
 	for from, to := range map[string]string{
 		"{":                               "",
 		"holdfast-node":                   "holdfast-local-cluster",
-		`"version":1`:                     `"version":6`,
+		`"version":1`:                     `"version":7`,
 		`"name":"n"`:                      `"name":""`,
 		`"id":"i"`:                        `"id":""`,
 		`"node":"a"`:                      `"node":"../a"`,

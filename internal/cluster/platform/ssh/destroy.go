@@ -79,7 +79,7 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 
 // Remove implements platform.Platform. It does not mark the record as being destroyed, because that mark applies to the
 // whole cluster. An interrupted removal simply starts over.
-func (p *Platform) Remove(ctx context.Context, id, name string, progress func(string)) error {
+func (p *Platform) Remove(ctx context.Context, id, pool, name string, progress func(string)) error {
 	defer p.progress.To(progress)()
 	if p.nodes[name] == nil {
 		return nil
@@ -94,6 +94,9 @@ func (p *Platform) Remove(ctx context.Context, id, name string, progress func(st
 		return nil
 	case a.disk != nil:
 		return platform.ErrReinstalled
+	}
+	if err := platform.CheckPool(name, a.pool, pool); err != nil {
+		return err
 	}
 	for _, step := range []func() error{
 		func() error { return n.empty(ctx, id, a.inspection, say) },
@@ -110,7 +113,7 @@ func (p *Platform) Remove(ctx context.Context, id, name string, progress func(st
 // mark records that a destroy has started. A lost record is recreated for this purpose.
 func (n *node) mark(ctx context.Context, f inspection) error {
 	if f.record == nil {
-		return n.claim(ctx, &record{Format: recordFormat, Version: recordVersion, Cluster: f.spec.Cluster, Node: f.spec.Node, Destroying: true})
+		return n.claim(ctx, &record{Format: recordFormat, Version: recordVersion, Cluster: f.spec.Cluster, Node: f.spec.Node, Pool: f.pool, Destroying: true})
 	}
 	if f.record.Destroying {
 		return nil

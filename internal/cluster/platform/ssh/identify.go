@@ -4,6 +4,7 @@
 package ssh
 
 import (
+	"cmp"
 	"context"
 	_ "embed" // the script
 	"encoding/base64"
@@ -50,6 +51,8 @@ type inspection struct {
 	unread string
 	// servers lists the servers in the agent's spec.
 	servers []string
+	// pool is the one that the record or the spec names.
+	pool string
 	// pki, binary and unit report whether those files exist.
 	pki, binary, unit bool
 	addresses         []netip.Addr // empty if the machine cannot list them
@@ -112,6 +115,7 @@ func parseLook(address string, out []byte) (inspection, error) {
 		if f.record, err = decodeRecord(b); err != nil {
 			return inspection{}, unreadable(address, err)
 		}
+		f.pool = f.record.Pool
 	}
 	if text, ok := a["spec"]; ok {
 		b, err := base64.StdEncoding.DecodeString(text)
@@ -121,7 +125,8 @@ func parseLook(address string, out []byte) (inspection, error) {
 		var spec struct {
 			Spec struct {
 				claim
-				Servers []agentapi.Server `json:"servers"`
+				Servers  []agentapi.Server `json:"servers"`
+				NodeMeta map[string]string `json:"node_meta"`
 			} `json:"spec"`
 		}
 		if err := json.Unmarshal(b, &spec); err != nil {
@@ -129,6 +134,7 @@ func parseLook(address string, out []byte) (inspection, error) {
 				Next: "Restore the file from a copy, or, if the machine holds nothing that is needed, remove " + stateDir + " there."}
 		}
 		f.spec = &spec.Spec.claim
+		f.pool = cmp.Or(f.pool, spec.Spec.NodeMeta[platform.PoolKey])
 		for _, s := range spec.Spec.Servers {
 			f.servers = append(f.servers, s.Name)
 		}

@@ -70,6 +70,9 @@ func (p *Platform) inspect(ctx context.Context, c platform.Cluster, requirements
 		// A replaceable machine may be blank even though other nodes' specs list it.
 		node.Known = !p.replaceable && all.needsData(c, node)
 		wrong.add(name, a.checkUsableAs(cluster, node, ending))
+		if has := a.claim(); has != nil && *has == (claim{cluster, name}) {
+			wrong.add(name, platform.CheckPool(name, a.pool, c.Pool))
+		}
 	}
 	wrong = append(wrong, all.sharedMachines()...)
 	return all, wrong.join(len(nodes))

@@ -25,6 +25,7 @@ const (
 	localVersion     = 3 // adds stores on local SSDs
 	clientVersion    = 4 // adds client nodes
 	cloudVersion     = 5 // adds disks that match by link, EBS volume ID or Azure LUN, or that may be ephemeral
+	poolVersion      = 6 // adds the pool
 )
 
 // record is a machine's node.json, which names its cluster and node. It is created before anything else is installed,
@@ -49,6 +50,8 @@ type record struct {
 	Node    string           `json:"node"`
 	// Client marks a node without disks. It was added in version 4.
 	Client bool `json:"client,omitempty"`
+	// Pool is that of a client node. It was added in version 6. A node that has moved to a pool may have it only in its spec.
+	Pool string `json:"pool,omitempty"`
 	// Stores and SideDisk are the most recently requested disks.
 	Stores   []agentapi.Disk `json:"stores"`
 	SideDisk agentapi.Disk   `json:"side_disk"`
@@ -77,6 +80,9 @@ func (r *record) encode() ([]byte, error) {
 	if slices.ContainsFunc(r.Stores, usesCloudFields) || usesCloudFields(r.SideDisk) {
 		r.Version = cloudVersion
 	}
+	if r.Pool != "" {
+		r.Version = poolVersion
+	}
 	b, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("encode node.json: %w", err)
@@ -100,8 +106,8 @@ func decodeRecord(b []byte) (*record, error) {
 	switch {
 	case head.Format != recordFormat:
 		return nil, fmt.Errorf("%w: format %q, want %q", errRecord, head.Format, recordFormat)
-	case head.Version < recordVersion || head.Version > cloudVersion:
-		return nil, fmt.Errorf("%w: version %d, but this provider supports %d", errNewer, head.Version, cloudVersion)
+	case head.Version < recordVersion || head.Version > poolVersion:
+		return nil, fmt.Errorf("%w: version %d, but this provider supports %d", errNewer, head.Version, poolVersion)
 	}
 	var r record
 	dec := json.NewDecoder(bytes.NewReader(b))
@@ -132,6 +138,7 @@ func recordFor(c platform.Cluster, n platform.Node, was *record) *record {
 	r := &record{Format: recordFormat, Version: recordVersion, Cluster: agentapi.Cluster{Name: c.Name, ID: c.ID}, Node: n.Name, Ownership: c.Ownership}
 	if n.Client {
 		r.Client = true
+		r.Pool = c.Pool
 		if was != nil {
 			r.Version, r.Binary, r.Ownership = was.Version, was.Binary, was.Ownership
 		}

@@ -123,11 +123,12 @@ func (p *Platform) ObserveExcept(ctx context.Context, omitted []string) (map[str
 		switch {
 		case a.record != nil:
 			m := a.record.machine(p.nodes[name].address)
+			m.Pool = a.pool
 			m.Rebooted = a.rebooted
 			m.RebootedUnknown = p.nodes[name].readOnly
 			machines[name] = m
 		case a.err != nil, a.claim() != nil:
-			machines[name] = platform.Machine{Name: name, Address: p.nodes[name].address}
+			machines[name] = platform.Machine{Name: name, Address: p.nodes[name].address, Pool: a.pool}
 		}
 	}
 	return machines, nil

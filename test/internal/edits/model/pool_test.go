@@ -1,0 +1,79 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package model_test
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+)
+
+// withNodeW returns one server, and the node w in each of the given roles.
+func withNodeW(shape edits.Shape, roles ...edits.Role) edits.Config {
+	c := edits.Initial(shape)
+	c.Nodes = map[string]edits.Node{"a": {Role: edits.Voter}}
+	for _, role := range roles {
+		n := edits.Node{Role: role, Machine: edits.Machine{Host: 1}}
+		if role == edits.Pooled {
+			c.PoolNodes = map[string]edits.Node{"w": n}
+		} else {
+			c.Nodes["w"] = n
+		}
+	}
+	return c
+}
+
+// converge applies c, which must be complete after that.
+func converge(t *testing.T, w edits.World, c edits.Config) {
+	t.Helper()
+	apply(t, w, c, edits.Interruption{})
+	if difference := w.Differs(c); difference != "" {
+		t.Error(difference)
+	}
+	if p := w.Plan(c); p.Refusal+p.Changes+w.Drift() != "" {
+		t.Errorf("the next plan: %s%s%s", p.Refusal, p.Changes, w.Drift())
+	}
+}
+
+// No plan can tell the owner of a machine that is down, so the failed apply records the node in the cluster's state.
+func TestClusterLeavesNodeOfPool(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.SSH)
+		right := withNodeW(edits.SSH, edits.Pooled)
+		wrong := withNodeW(edits.SSH, edits.Pooled, edits.Client)
+		apply(t, w, right, edits.Interruption{})
+		w.Kill("w")
+		w.Plan(wrong)
+		if o := w.Apply(edits.Interruption{}); o.Error == "" {
+			t.Fatal("a node without a machine has joined")
+		}
+		w.Heal()
+		w.Plan(wrong)
+		if o := w.Apply(edits.Interruption{}); !strings.Contains(o.Error, "belongs to the pool web") {
+			t.Fatalf("the cluster takes the node: %+v", o)
+		}
+		w.Plan(right)
+		if o := w.Apply(edits.Interruption{}); o.Error != "" || len(o.Disruptions) > 0 || w.Differs(right) != "" {
+			t.Errorf("the revert: %s %v %s", o.Error, o.Disruptions, w.Differs(right))
+		}
+	})
+}
+
+func TestPostponedNodeLeavesWithItsPool(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.GCE)
+		converge(t, w, withNodeW(edits.GCE, edits.Client))
+		c := withNodeW(edits.GCE, edits.Pooled)
+		c.Values["moved_to_pool"] = []any{"w"}
+		c.PoolValues = map[string]any{"gce.machine_type": "n2-standard-4"}
+		w.Plan(c)
+		if o := w.Apply(edits.Interruption{}); !strings.Contains(strings.Join(o.Texts, "\n"), "left unchanged") {
+			t.Fatalf("the node was not postponed: %+v", o)
+		}
+		converge(t, w, withNodeW(edits.GCE))
+	})
+}
