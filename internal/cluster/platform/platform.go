@@ -228,6 +228,8 @@ type Narrower interface {
 	// Narrow removes what c does not need, except what a machine that is still unchanged needs to stay connected.
 	// Ensure or Stops must have been called before.
 	Narrow(ctx context.Context, c Cluster, progress func(string)) error
+	// NarrowAfterPool removes what Narrow has kept for the machines of pools, if none of them still needs it.
+	NarrowAfterPool(ctx context.Context, id string, progress func(string)) error
 }
 
 // Labeler is a Platform that records on a node's resources what manages them, which is thus known while its machine is down.

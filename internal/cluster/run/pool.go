@@ -131,6 +131,7 @@ func (p *Pool) Converge(ctx context.Context) error {
 		p.Step("node %s: finished", name)
 		return nil
 	})
+	p.narrow(ctx)
 	p.Unfinished = slices.Concat(p.Unfinished, slices.Sorted(maps.Keys(failed)), untouched)
 	if len(failed) == 0 || ctx.Err() != nil {
 		return context.Cause(ctx)
@@ -242,6 +243,7 @@ func (p *Pool) Remove(ctx context.Context, from platform.Platform, names []strin
 	failed, _ := window{size: p.Want.Pool.BatchSize, undisturbed: nodes.Names()}.run(ctx, func(ctx context.Context, name string) error {
 		return p.removeNode(ctx, from, name)
 	})
+	p.narrow(ctx)
 	errs := []error{context.Cause(ctx)}
 	for _, name := range slices.Sorted(maps.Keys(failed)) {
 		switch err := failed[name]; {

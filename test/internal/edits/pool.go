@@ -114,10 +114,3 @@ func (s *sequence) announcedForPool(p Plan, did Disruption) bool {
 	}
 	return len(s.config.PoolNodes) == 0 // Terraform shows that it destroys the pool
 }
-
-// narrowsAfterPool reports the exception to rule 3. Terraform changes a pool after its cluster, which can therefore remove the
-// pool's former service account from the firewall rules only in the next apply.
-func (s *sequence) narrowsAfterPool(p Plan) bool {
-	other := func(line string) bool { return !strings.Contains(line, "change firewall rule") }
-	return s.newAccount && len(s.config.PoolNodes) > 0 && len(p.Lines) > 0 && !slices.ContainsFunc(p.Lines, other)
-}

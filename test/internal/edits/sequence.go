@@ -21,7 +21,6 @@ type sequence struct {
 	dead       string // the node whose machine was killed
 	faultyStep bool   // a provisioning step may have disconnected servers
 	backlog    backlog
-	newAccount bool            // the service account has changed since the last empty plan
 	everPooled map[string]bool // by node
 }
 
@@ -168,7 +167,6 @@ func (s *sequence) plan(c Config, d demands) (Plan, error) {
 }
 
 func (s *sequence) apply(p Plan, stop Interruption, d demands) error {
-	s.newAccount = s.newAccount || s.config.Values["gce.service_account"] != s.completed.Values["gce.service_account"]
 	before := s.world.Keys()
 	o := s.world.Apply(stop)
 	s.detail("apply", o.Log...)
@@ -226,14 +224,6 @@ func (s *sequence) checkConverged() error {
 		return fmt.Errorf("rule 1: keys are lost: %s", lost)
 	}
 	p := s.world.Plan(s.config)
-	if s.narrowsAfterPool(p) {
-		s.note("narrow the firewall rules")
-		if err := s.apply(p, Interruption{}, demands{success: true, quorum: true}); err != nil {
-			return err
-		}
-		p = s.world.Plan(s.config)
-	}
-	s.newAccount = false
 	if p.Refusal != "" || p.Changes != "" {
 		s.detail("next", p.Lines...)
 		return fmt.Errorf("rule 3: the next plan is not empty: %s%s", p.Refusal, p.Changes)

@@ -143,7 +143,7 @@ func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pe
 		return nil, compute.WithAdvice("the project cannot be inspected", err)
 	}
 	want := p.cfg.Want(c, network)
-	todo, err := model.PlanFor(want, have)
+	todo, err := model.PlanFor(want, have.AfterPools())
 	if errors.Is(err, model.ErrPartlyDestroyed) {
 		return platform.Pending{"": {{Text: "finish destroying cluster " + strings.Join(have.DestroyingIDs(), ", ") + ", and create it again", Irreversible: true}}}, nil
 	}
@@ -289,6 +289,15 @@ func (p *Platform) Narrow(ctx context.Context, c platform.Cluster, progress func
 		todo := model.Narrowing(want, have)
 		todo.Parallel = slices.DeleteFunc(todo.Parallel, func(t model.Task) bool { return c.Skips(t.Node) })
 		return todo, nil
+	})
+	return err
+}
+
+// NarrowAfterPool implements platform.Narrower.
+func (p *Platform) NarrowAfterPool(ctx context.Context, id string, progress func(string)) error {
+	defer p.progress.To(progress)()
+	_, err := p.converge(ctx, id, func(have model.Observed) (model.Plan, error) {
+		return model.NarrowingAfterPool(have.Of(id)), nil
 	})
 	return err
 }

@@ -50,7 +50,7 @@ func (p *Platform) Notices(ctx context.Context, c platform.Cluster, buckets []Bu
 	all = append(all, p.loginNotices(ctx, have.Of(c.ID))...)
 	want := p.cfg.Want(c, network)
 	todo, _ := model.PlanFor(want, have)
-	all = slices.Concat(all, want.TypeNotices(have.Of(c.ID)), p.cfg.KeyNotices(have.Of(c.ID)), p.policyNotices(ctx, todo.Actions()))
+	all = slices.Concat(all, want.LagNotices(have), want.TypeNotices(have.Of(c.ID)), p.cfg.KeyNotices(have.Of(c.ID)), p.policyNotices(ctx, todo.Actions()))
 	if err := p.testPermissions(ctx, todo.Actions()); err != nil {
 		all = append(all, problem.From("An apply with these credentials will be refused", err, ""))
 	}
@@ -118,7 +118,8 @@ func (p *Platform) StandingNotices(ctx context.Context, c platform.Cluster) []pr
 	if err != nil {
 		return nil // Pending reports this error
 	}
-	all := append(p.loginNotices(ctx, have.Of(c.ID)), p.cfg.Want(c, "").TypeNotices(have.Of(c.ID))...)
+	want := p.cfg.Want(c, "")
+	all := slices.Concat(p.loginNotices(ctx, have.Of(c.ID)), want.LagNotices(have), want.TypeNotices(have.Of(c.ID)))
 	if len(p.cfg.InstanceGroups) == 0 {
 		return all
 	}

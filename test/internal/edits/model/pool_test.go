@@ -77,3 +77,20 @@ func TestPostponedNodeLeavesWithItsPool(t *testing.T) {
 		converge(t, w, withNodeW(edits.GCE))
 	})
 }
+
+// The rules change from tags to a new account, then to another one, and then while the pool is deleted.
+func TestNewAccountTakesOneApply(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.GCE)
+		for i := range 4 {
+			c := withNodeW(edits.GCE, edits.Pooled)
+			c.Nodes = edits.Initial(edits.GCE).Nodes
+			c.Values["gce.firewall_by_service_account"] = i > 0
+			c.Values["gce.service_account"] = edits.Accounts[i%2]
+			if i == 3 {
+				c.PoolNodes = nil
+			}
+			converge(t, w, c)
+		}
+	})
+}

@@ -113,7 +113,7 @@ func (c *Config) readRules(rules []Firewall, into *platform.Cluster) {
 			c.SSHRanges = c.withoutImpliedSource(f.Ranges)
 			continue
 		}
-		c.ByServiceAccount = len(f.TargetAccounts) > 0
+		c.ByServiceAccount = len(f.narrowed().TargetAccounts) > 0
 		if f.uniform() {
 			f.Ports = f.portsPerProtocol()
 		}

@@ -32,6 +32,9 @@ type Firewall struct {
 	BetweenNodes bool   // its sources are its targets
 }
 
+// nodesSuffix ends the name of the rule for traffic between nodes.
+const nodesSuffix = "-nodes"
+
 // FirewallRules returns the firewall rules for traffic between nodes, for SSH, and for other sources.
 func (c Config) FirewallRules(id string, ports agentapi.Ports, network string) []Firewall {
 	rule := func(name, what string) Firewall {
@@ -44,7 +47,7 @@ func (c Config) FirewallRules(id string, ports agentapi.Ports, network string) [
 		}
 		return f
 	}
-	nodes := rule("-nodes", "The nodes of the cluster "+c.Cluster+" reach each other.")
+	nodes := rule(nodesSuffix, "The nodes of the cluster "+c.Cluster+" reach each other.")
 	nodes.BetweenNodes = true
 	nodes.SourceTags, nodes.SourceAccounts = nodes.TargetTags, nodes.TargetAccounts
 	for _, p := range []int{ports.Server, ports.HTTPS} {
@@ -80,7 +83,7 @@ func (f Firewall) uniform() bool {
 
 // RuleNames returns all names that the cluster's rules may have.
 func (c Config) RuleNames() []string {
-	names := []string{NetworkTag(c.Cluster) + "-nodes", NetworkTag(c.Cluster) + "-ssh"}
+	names := []string{NetworkTag(c.Cluster) + nodesSuffix, NetworkTag(c.Cluster) + "-ssh"}
 	for _, in := range c.ingresses(agentapi.Ports{}) {
 		names = append(names, NetworkTag(c.Cluster)+in.suffix)
 	}

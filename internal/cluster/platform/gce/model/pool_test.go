@@ -6,6 +6,8 @@ package model_test
 import (
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
@@ -26,13 +28,30 @@ func TestRulesWaitForPool(t *testing.T) {
 	if owners := have.Owners(); owners["c"] != (platform.Owner{Pool: "web"}) || !owners["a"].HasStores {
 		t.Errorf("owners: %v", owners)
 	}
+	want := cfg.Want(servers, cfg.NetworkPath())
+	have.Firewalls = rulesOf(model.Narrowing(want, have))
 	for narrows, account := range []string{old.Instances[0].Account, cfg.ServiceAccount} {
 		have.Instances[2].Account = account
-		p, err := model.PlanFor(cfg.Want(servers, cfg.NetworkPath()), have)
-		if err != nil || len(p.Narrow) != narrows {
-			t.Errorf("the pool has %s, and %d tasks narrow: %v", account, len(p.Narrow), err)
+		p, err := model.PlanFor(want, have.AfterPools())
+		byPool := model.NarrowingAfterPool(have).Parallel
+		if err != nil || len(p.Narrow) != narrows || len(byPool) != narrows || len(want.LagNotices(have)) == narrows {
+			t.Errorf("the pool has %s; tasks that narrow: %d of the cluster, %d of the pool: %v", account, len(p.Narrow), len(byPool), err)
 		}
 	}
+	if diff := cmp.Diff(want.Firewalls, rulesOf(model.NarrowingAfterPool(have))); diff != "" {
+		t.Error(diff)
+	}
+	have.Unresponsive = []string{"us-west2-b"}
+	if !model.NarrowingAfterPool(have).Empty() {
+		t.Error("the rules are narrowed, although a zone may hide a machine")
+	}
+}
+
+func rulesOf(p model.Plan) (rules []model.Firewall) {
+	for _, a := range p.Actions() {
+		rules = append(rules, a.Firewall)
+	}
+	return rules
 }
 
 func TestBootDiskNamesThePoolOfAnUnlabeledMachine(t *testing.T) {

@@ -12,13 +12,17 @@ import (
 // and the machines' network tags, so that they serve both changed and unchanged machines, and narrows them as its last step.
 // Both steps follow from the observed resources, so an interrupted apply resumes.
 
-// planRules plans the changes to the firewall rules before and after a rollout. The rules keep covering the machines that
-// lag, which the rollout does not change.
+// planRules plans the changes to the firewall rules before and after a rollout. The latter include those that are left
+// to pools (see lagging.go).
 func planRules(want []Firewall, have Observed, lagging []Instance) (before, after Task) {
 	var wide []Firewall
 	for _, w := range want {
 		now := ruleNamed(have.Firewalls, w.Name)
-		wide = append(wide, w.covering(now, have.Instances).alsoAdmitting(now))
+		f := w.covering(now, have.Instances).alsoAdmitting(now)
+		if noted := f.leftToPools(w); noted.Description == now.Description {
+			f = noted
+		}
+		wide = append(wide, f)
 	}
 	for _, f := range have.Firewalls {
 		if f.isSSH() && ruleNamed(want, f.Name).Name == "" {
@@ -27,21 +31,11 @@ func planRules(want []Firewall, have Observed, lagging []Instance) (before, afte
 	}
 	final := slices.Clone(want)
 	for k, f := range final {
-		if !f.covers(lagging) {
+		if len(f.TargetTags) > 0 && !f.covers(lagging) { // a machine has lost the tag, which only its pool restores
 			final[k] = f.covering(ruleNamed(wide, f.Name), have.Instances)
 		}
 	}
 	return planFirewall(wide, have.Firewalls), planFirewall(final, wide)
-}
-
-// Lagging returns the machines of client nodes that w neither lists nor covers with its rules. They are about to leave, or
-// belong to a pool, which changes only after the apply of its cluster has succeeded.
-func (w Wanted) Lagging(have Observed) []Instance {
-	return slices.DeleteFunc(have.Of(w.ID).Instances, func(i Instance) bool {
-		listed := slices.ContainsFunc(w.Nodes, func(n WantedNode) bool { return n.Name == i.Node() })
-		missed := slices.ContainsFunc(w.Firewalls, func(f Firewall) bool { return !f.covers([]Instance{i}) })
-		return listed || !missed || i.Labels[LabelStores] != "0"
-	})
 }
 
 // Narrowing returns the last changes of an apply. If a machine could not be changed or observed, the rules keep covering
@@ -55,6 +49,9 @@ func Narrowing(want Wanted, have Observed) Plan {
 	for k, f := range rules {
 		if len(have.Hidden(want)) > 0 || !f.covers(have.Instances) {
 			rules[k] = f.covering(ruleNamed(have.Firewalls, f.Name), have.Instances)
+		}
+		if !f.covers(want.Lagging(have)) {
+			rules[k] = rules[k].leftToPools(f)
 		}
 	}
 	return Plan{Parallel: narrowingTasks(planFirewall(rules, have.Firewalls), want, have)}
