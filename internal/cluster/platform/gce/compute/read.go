@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	computeapi "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
@@ -183,6 +184,7 @@ func diskOf(d *computepb.Disk) model.Disk {
 		Used: d.GetLastAttachTimestamp()+d.GetSourceSnapshot()+d.GetSourceInstantSnapshot()+d.GetSourceDisk()+d.GetSourceImage()+d.GetSourceStorageObject() != "",
 		ID:   d.GetId(), Origin: model.OriginOf(d.GetDescription()), Key: machines.ParseKey(d.GetDiskEncryptionKey().GetKmsKeyName()),
 	}
+	out.Created, _ = time.Parse(time.RFC3339, d.GetCreationTimestamp()) // without one, the disk counts as the oldest
 	if users := d.GetUsers(); len(users) > 0 {
 		out.User = model.LastSegment(users[0])
 	}

@@ -62,7 +62,7 @@ func Reconstruct(cfg Config, id string, have Observed) Found {
 	return f
 }
 
-// readDisks reads the kind and size of the largest disk of each role.
+// readDisks reads the size of the largest disk of each role, and the configured kind.
 func (c *Config) readDisks(disks []Disk, into *platform.Cluster) {
 	byRole := map[string]Disk{}
 	for _, d := range disks {
@@ -87,13 +87,15 @@ func (c *Config) readDisks(disks []Disk, into *platform.Cluster) {
 	}
 }
 
-// configuredKind returns the kind of d as it was configured, according to the disks that have its role.
+// configuredKind returns the kind that was configured for the role of d. Existing disks keep their type, so the newest has it.
 func configuredKind(d Disk, disks []Disk) DiskKind {
-	for _, configured := range []string{machines.AnySSD, ""} {
-		recorded := func(other Disk) bool {
-			return other.Role() == d.Role() && other.Origin.FollowsSeries == followsSeries[configured]
+	for _, other := range disks {
+		if other.Role() == d.Role() && other.Created.After(d.Created) {
+			d = other
 		}
-		if slices.ContainsFunc(disks, recorded) {
+	}
+	for configured, recorded := range followsSeries {
+		if d.Origin.FollowsSeries == recorded {
 			d.Kind.Type = configured
 			return d.Kind
 		}

@@ -9,6 +9,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
@@ -26,6 +27,7 @@ type Disk struct {
 
 	// The remaining fields are set only for an observed disk.
 	ID           uint64
+	Created      time.Time
 	StoredLabels map[string]string // its real labels, if Identify has completed them
 	Fingerprint  string            // of the labels
 	Status       string            // READY, CREATING, DELETING …
