@@ -24,8 +24,14 @@ const maxPlanLines = 30
 // A commonEdit changes one variable of the example, or one attribute of its cluster.
 type commonEdit struct {
 	name, variable, attribute string
-	// effective is set if the edit changes that attribute. Terraform prints it node by node, so it is not counted.
-	effective bool
+	// miss is set if the plan exceeds maxPlanLines, and grows with the nodes.
+	miss miss
+}
+
+// A miss is the exact length of a plan for five nodes, the part of it that each node adds, and the reason.
+type miss struct {
+	lines, perNode int
+	why            string
 }
 
 var commonEdits = []commonEdit{
@@ -35,9 +41,12 @@ var commonEdits = []commonEdit{
 	{name: "sensitive", attribute: `node_meta = { token = sensitive("s3cret") }`},
 	{name: "unknown", attribute: `settings = { "storage.max_sync_duration" = "${length(uuid())}s" }`},
 	{name: "label", variable: `labels = { team = "sales" }`},
-	{name: "machine-type", variable: `machine_type = "n2-standard-8"`, effective: true},
-	{name: "image", variable: `image = "debian-cloud/debian-13"`, effective: true},
-	{name: "disk-size", variable: `data = { type = "ssd", size_gb = 120 }`, effective: true},
+	{name: "machine-type", variable: `machine_type = "n2-standard-8"`,
+		miss: miss{82, 13, "effective has each device name, which a boot may change"}},
+	{name: "image", variable: `image = "debian-cloud/debian-13"`,
+		miss: miss{107, 16, "effective has each device and size, and policies match a line for each deleted machine"}},
+	{name: "disk-size", variable: `data = { type = "ssd", size_gb = 120 }`,
+		miss: miss{81, 10, "effective has each size, and policies match a line for each grown disk"}},
 	{name: "add-client",
 		attribute: `nodes = merge({ for node, zone in var.zones : node => { zone = zone } }, { web = { zone = "us-east4-a", server = false } })`},
 }
@@ -54,7 +63,7 @@ func TestPlans(t *testing.T) {
 	c.tf.AwaitEmptyPlan(t)
 	withThree := map[string]int{}
 	for _, e := range commonEdits {
-		withThree[e.name] = e.countLines(c.planOf(e))
+		withThree[e.name] = strings.Count(c.planOf(e), "\n")
 	}
 
 	c.configure("zones", `{ a = "us-east4-a", b = "us-west2-b", c = "us-central1-a", d = "us-east4-a", e = "us-west2-b" }`)
@@ -62,8 +71,14 @@ func TestPlans(t *testing.T) {
 	c.tf.AwaitEmptyPlan(t)
 	for _, e := range commonEdits {
 		got := c.planOf(e)
-		lines := e.countLines(got)
-		if lines > maxPlanLines || lines > withThree[e.name] {
+		lines := strings.Count(got, "\n")
+		growth := lines - withThree[e.name]
+		ok := lines <= maxPlanLines && growth <= 0
+		if e.miss != (miss{}) {
+			t.Logf("%s misses the goal of %d lines with %d: %s", e.name, maxPlanLines, lines, e.miss.why)
+			ok = lines == e.miss.lines && growth == 2*e.miss.perNode
+		}
+		if !ok {
 			t.Errorf("%s: %d lines with five nodes, and %d with three:\n%s", e.name, lines, withThree[e.name], got)
 		}
 		path := filepath.Join("testdata", "plans", e.name+".txt")
@@ -76,16 +91,6 @@ func TestPlans(t *testing.T) {
 			t.Errorf("%s (-want +got):\n%s", path, diff)
 		}
 	}
-}
-
-// perNode matches what released interfaces list for each node: effective, and the destructive steps.
-var perNode = regexp.MustCompile(`(?ms)^      ~ effective .*?^        }\n|^ +\+ "node [b-e]: gce: (?:delete machine|grow disk)[^\n]*\n`)
-
-func (e commonEdit) countLines(plan string) int {
-	if e.effective {
-		plan = perNode.ReplaceAllString(plan, "")
-	}
-	return strings.Count(plan, "\n")
 }
 
 // varying matches what depends on the run, the host, the example or the size of the schema, after a prefix.
