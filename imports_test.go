@@ -152,6 +152,7 @@ func TestLinks(t *testing.T) {
 		{"internal/cluster/...", terraform + " engine/node " + raft, "a cluster can be managed without Terraform, and without an engine"},
 		{"internal/cluster/platform/...", "internal/cluster/run internal/cluster/plan internal/cluster/spec internal/cluster/observe", "a platform does not call back"},
 		{"internal/cluster/plan", "internal/cluster/run", "planning does not act"},
+		{"internal/cluster/plan", "internal/cluster/platform/gce/model", "a platform describes its own steps"},
 		{"internal/cluster/platform/gce/model", "cloud.google.com/... google.golang.org/... github.com/googleapis/...", "the planner decides over plain values"},
 		{"internal/cluster/run", "cloud.google.com/... google.golang.org/...", "an apply needs only the platform that it is given"},
 		{"engine/internal/consensus/... engine/internal/features/... hostagent/config hostagent/agent", cloudSDKs, "only code that calls a cloud waits for its SDK to compile"},

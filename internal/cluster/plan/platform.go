@@ -11,7 +11,6 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -33,10 +32,6 @@ func PlatformPrefix(l spec.Location) string {
 // platformOperations converts the platform's steps for one node. The steps during which the machine is down become one operation.
 func platformOperations(l spec.Location, node string, steps []platform.Step) Operations {
 	var ops Operations
-	machine := ""
-	if l.Project != "" && node != "" {
-		machine = model.InstanceName(l.Cluster, node)
-	}
 	down := -1 // the index of that operation
 	for _, s := range steps {
 		effect := effects[s.Impact]
@@ -50,7 +45,7 @@ func platformOperations(l spec.Location, node string, steps []platform.Step) Ope
 			down = len(ops)
 		}
 		ops = append(ops, Operation{Kind: cmp.Or(lateKinds[s.Impact], KindPlatform), Node: node, Text: PlatformPrefix(l) + s.Text, Effect: effect,
-			Conditional: s.Conditional, Irreversible: s.Irreversible, Machine: machine, Keeps: s.Keeps})
+			Conditional: s.Conditional, Irreversible: s.Irreversible, Machine: s.Machine, Keeps: s.Keeps})
 	}
 	return ops
 }

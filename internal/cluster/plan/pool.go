@@ -9,7 +9,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -167,7 +167,7 @@ func checkMovedToPool(old, want spec.Cluster) (all []problem.Error) {
 func ErrorsByNode(errs []error) (byNode map[string]error, others error) {
 	byNode = map[string]error{}
 	for _, err := range errs {
-		if of, ok := errors.AsType[model.NodeError](err); ok {
+		if of, ok := errors.AsType[platform.NodeError](err); ok {
 			byNode[of.Node] = errors.Join(byNode[of.Node], err)
 		} else {
 			others = errors.Join(others, err)

@@ -18,8 +18,8 @@ import (
 
 func TestSummary(t *testing.T) {
 	ops := PlatformOperations(spec.Location{Project: "p", Cluster: "t"}, platform.Pending{
-		"a": {{Text: "attach disk t-a (t-a-side in east-a)"}, {Text: "stop machine t-a", Impact: platform.Stops}},
-		"b": {{Text: "attach disk t-b (t-b-side in east-a)"}, {Text: "delete machine t-b", Impact: platform.Replaces}},
+		"a": {{Text: "attach disk t-a (t-a-side in east-a)", Machine: "t-a"}, {Text: "stop machine t-a", Impact: platform.Stops}},
+		"b": {{Text: "attach disk t-b (t-b-side in east-a)", Machine: "t-b"}, {Text: "delete machine t-b", Impact: platform.Replaces}},
 	}).With(StartsEngine("d"), StartsEngine("c"), RaisesLevel("default"), Leaves("e", false), Leaves("web", true))
 	want := []string{
 		"node e: leave the cluster, and delete the disks (cannot be undone)",

@@ -317,6 +317,8 @@ type Step struct {
 	Conditional bool `json:"conditional,omitempty"`
 	// Irreversible is set if no later apply can undo the step.
 	Irreversible bool `json:"irreversible,omitempty"`
+	// Machine is the name of the node's machine, if the platform names it. The names of its disks start with it.
+	Machine string `json:"machine,omitempty"`
 	// Keeps has the values that the step cannot change.
 	Keeps DiskValues `json:"keeps,omitempty"`
 }

@@ -117,7 +117,7 @@ func TestPoolReconnectsNodeThatItCannotChange(t *testing.T) {
 	p.Servers.Servers = s.Servers[:1]
 	p.seen.Nodes = observe.Agents(t.Context(), on, []string{"x"})
 	var errs model.Problems
-	errs.Add(model.NodeError{Node: "x", Err: model.ErrDiskLost})
+	errs.Add(platform.NodeError{Node: "x", Err: model.ErrDiskLost})
 	p.obstacles, _ = plan.ErrorsByNode(Causes(errs.Join("conflict")))
 	if err := p.Converge(t.Context()); err != nil || len(p.Unfinished) != 1 {
 		t.Errorf("unfinished: %v: %v", p.Unfinished, err)

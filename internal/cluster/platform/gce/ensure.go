@@ -229,7 +229,7 @@ func (p *Platform) perform(ctx context.Context, t model.Task) model.Problems {
 					errs[i] = platform.Unavailable(errs[i])
 				}
 				if errs[i] != nil && t.Node != "" {
-					errs[i] = model.NodeError{Node: t.Node, Err: p.cfg.WithZoneAdvice(compute.WithAdvice(string(a.Do)+" "+a.Name, errs[i]))}
+					errs[i] = platform.NodeError{Node: t.Node, Err: p.cfg.WithZoneAdvice(compute.WithAdvice(string(a.Do)+" "+a.Name, errs[i]))}
 				} else {
 					errs[i] = compute.WithAdvice(string(a.Do)+" "+a.Name, errs[i])
 				}

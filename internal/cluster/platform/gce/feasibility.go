@@ -61,7 +61,7 @@ func (p *Platform) checkFeasible(ctx context.Context, c platform.Cluster, todo m
 		f.fits(n.Name, image, f.types[m.Zone+"/"+m.MachineType])
 		for _, kind := range p.cfg.DiskTypes(c, n.Name) {
 			if err := hardware.CheckDiskSupported(kind, m.MachineType); err != nil {
-				f.found.Add(model.NodeError{Node: n.Name, Err: err})
+				f.found.Add(platform.NodeError{Node: n.Name, Err: err})
 			}
 		}
 	}

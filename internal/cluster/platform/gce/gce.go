@@ -158,7 +158,7 @@ func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pe
 	if err == nil {
 		err = model.HiddenError(have.Of(c.ID).Hidden(want))
 	}
-	return todo.Pending(), err
+	return todo.Pending(c.Name), err
 }
 
 // Ensure implements platform.Platform. It reconciles machines and disks, and then sets up the machines.
@@ -340,7 +340,7 @@ func (p *Platform) checkCluster(c platform.Cluster) error {
 	}
 	for _, n := range c.Nodes {
 		if _, ok := p.cfg.Nodes[n.Name]; !ok {
-			all.Add(model.NodeError{Node: n.Name, Err: &problem.Cause{What: "it cannot be created", Err: errNoMachine, Next: "Specify its zone."}})
+			all.Add(platform.NodeError{Node: n.Name, Err: &problem.Cause{What: "it cannot be created", Err: errNoMachine, Next: "Specify its zone."}})
 		}
 	}
 	all = append(all, p.cfg.CheckSSDs(c)...)

@@ -10,6 +10,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hostkeys"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
@@ -64,7 +65,7 @@ func (p *Platform) hostKeys(ctx context.Context, instances []model.Instance, wai
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {
-				failures.Add(model.NodeError{Node: i.Node(), Err: err})
+				failures.Add(platform.NodeError{Node: i.Node(), Err: err})
 			} else if len(keys) > 0 {
 				out[i.Node()] = keys
 			}
@@ -122,7 +123,7 @@ func (p *Platform) pinHostKeys(ctx context.Context, instances []model.Instance) 
 			default:
 				mu.Lock()
 				defer mu.Unlock()
-				failures.Add(model.NodeError{Node: i.Node(), Err: compute.WithAdvice("set the metadata of machine "+i.Name, err)})
+				failures.Add(platform.NodeError{Node: i.Node(), Err: compute.WithAdvice("set the metadata of machine "+i.Name, err)})
 			}
 		})
 	}
@@ -139,7 +140,7 @@ func (p *Platform) withSerial(ctx context.Context, err error, way Connected, ins
 	var tails []error
 	for _, i := range instances {
 		if m, ok := machines[i.Node()]; ok && len(m.Stores) == 0 {
-			tails = append(tails, model.NodeError{Node: i.Node(), Err: errors.New(p.client.SerialOutput(ctx, i))})
+			tails = append(tails, platform.NodeError{Node: i.Node(), Err: errors.New(p.client.SerialOutput(ctx, i))})
 		}
 	}
 	if len(tails) == 0 {

@@ -49,7 +49,7 @@ func (p *Platform) changeLogins(ctx context.Context, c platform.Cluster, todo mo
 			works, size = true, maxBatch
 		}
 		for _, err := range failures {
-			failed, _ := errors.AsType[model.NodeError](err)
+			failed, _ := errors.AsType[platform.NodeError](err)
 			replaces := func(t model.Task) bool { return t.Node == failed.Node && t.Replaces() }
 			switch {
 			case len(todo.Serial) > 0 && errors.Is(err, errNoLogin):

@@ -37,16 +37,16 @@ func (c communicator) resolve(ctx context.Context) (platform.Communicator, error
 		return way, nil
 	}
 	if time.Since(c.p.lastLookup) < lookupInterval {
-		return nil, model.NodeError{Node: c.name, Err: errNotReachable}
+		return nil, platform.NodeError{Node: c.name, Err: errNotReachable}
 	}
 	if _, err := c.p.lookUpMachines(ctx); err != nil {
-		return nil, model.NodeError{Node: c.name, Err: err}
+		return nil, platform.NodeError{Node: c.name, Err: err}
 	}
 	c.p.lastLookup = time.Now()
 	if way := c.p.knownCommunicator(c.name); way != nil {
 		return way, nil
 	}
-	return nil, model.NodeError{Node: c.name, Err: errNotReachable}
+	return nil, platform.NodeError{Node: c.name, Err: errNotReachable}
 }
 
 // knownCommunicator returns the communicator of a node, or nil if its machine is not known.
@@ -86,7 +86,7 @@ func (c communicator) Agent() *agentapi.Client {
 		}
 		agent, ok := way.(agentDialer)
 		if !ok {
-			return nil, model.NodeError{Node: c.name, Err: errNotReachable}
+			return nil, platform.NodeError{Node: c.name, Err: errNotReachable}
 		}
 		return agent.DialAgent(ctx)
 	})

@@ -335,11 +335,11 @@ func (f *preflightRun) decide() model.Plan {
 func (f *preflightRun) fits(node, path string, kind *computepb.MachineType) {
 	if image := f.images[path]; image != nil {
 		if err := checkImage(image, kind, f.p.cfg.BootSizeGB); err != nil {
-			f.found.Add(model.NodeError{Node: node, Err: &problem.Cause{What: "image " + path, Err: err, Next: "Use another image or machine type."}})
+			f.found.Add(platform.NodeError{Node: node, Err: &problem.Cause{What: "image " + path, Err: err, Next: "Use another image or machine type."}})
 		}
 	}
 	if err := checkBinary(f.c.Binary, kind); err != nil {
-		f.found.Add(model.NodeError{Node: node, Err: err})
+		f.found.Add(platform.NodeError{Node: node, Err: err})
 	}
 	disks := int32(len(f.c.Stores) + 2) // 2 counts the side disk and the boot disk
 	if model.IsClient(f.c, node) {
@@ -348,11 +348,11 @@ func (f *preflightRun) fits(node, path string, kind *computepb.MachineType) {
 	if f.p.cfg.Nodes[node].Local() {
 		disks = 2
 		if has := int(kind.GetBundledLocalSsds().GetPartitionCount()); has > 0 && has < len(f.c.Stores) {
-			f.found.Add(model.NodeError{Node: node, Err: &problem.Cause{What: "machine type " + kind.GetName(), Err: fmt.Errorf("%w: %d", model.ErrNoSSD, has), Next: "Use a larger one of the same series."}})
+			f.found.Add(platform.NodeError{Node: node, Err: &problem.Cause{What: "machine type " + kind.GetName(), Err: fmt.Errorf("%w: %d", model.ErrNoSSD, has), Next: "Use a larger one of the same series."}})
 		}
 	}
 	if most := kind.GetMaximumPersistentDisks(); most > 0 && disks > most {
-		f.found.Add(model.NodeError{Node: node, Err: &problem.Cause{What: "machine type " + kind.GetName(), Err: fmt.Errorf("%w: %d, but %d are needed, including the side disk and the boot disk", errManyDisks, most, disks),
+		f.found.Add(platform.NodeError{Node: node, Err: &problem.Cause{What: "machine type " + kind.GetName(), Err: fmt.Errorf("%w: %d, but %d are needed, including the side disk and the boot disk", errManyDisks, most, disks),
 			Next: "Use one with more vCPUs, or fewer stores."}})
 	}
 }

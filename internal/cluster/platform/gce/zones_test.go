@@ -53,8 +53,8 @@ func TestOwnZoneOut(t *testing.T) {
 		t.Errorf("observed %v, %v", seen, err)
 	}
 	pending, err := p.Pending(t.Context(), modeltest.Cluster())
-	failed, _ := errors.AsType[model.NodeError](err)
-	if diff := cmp.Diff(platform.Pending{"b": {{Text: "create machine orders-b", Impact: platform.Creates}}}, pending); diff != "" || !errors.Is(err, model.ErrZoneUnresponsive) || failed.Node != "a" {
+	failed, _ := errors.AsType[platform.NodeError](err)
+	if diff := cmp.Diff(platform.Pending{"b": {{Text: "create machine orders-b", Impact: platform.Creates, Machine: "orders-b"}}}, pending); diff != "" || !errors.Is(err, model.ErrZoneUnresponsive) || failed.Node != "a" {
 		t.Errorf("%v; %s", err, diff)
 	}
 	if _, err := p.Find(t.Context()); !errors.Is(err, model.ErrZoneUnresponsive) {

@@ -150,7 +150,7 @@ func (p Plan) Lines() []string {
 }
 
 // Pending returns each node's steps in order. The empty name holds the steps that belong to no node.
-func (p Plan) Pending() platform.Pending {
+func (p Plan) Pending(cluster string) platform.Pending {
 	out := platform.Pending{}
 	for i, tasks := range [][]Task{slices.Concat(p.Parallel, p.Logins), p.Serial, p.Late} {
 		for _, t := range tasks {
@@ -163,6 +163,14 @@ func (p Plan) Pending() platform.Pending {
 		for _, step := range t.steps(false) {
 			step.Impact = platform.Narrows
 			out[t.Node] = append(out[t.Node], step)
+		}
+	}
+	for node, steps := range out {
+		if node == "" {
+			continue
+		}
+		for i := range steps {
+			steps[i].Machine = InstanceName(cluster, node)
 		}
 	}
 	return out

@@ -64,16 +64,3 @@ func (p Problems) Join(what string) error {
 	}
 	return &problem.Cause{What: what, Err: errors.Join(p...), Next: "Fix each of these and try again."}
 }
-
-// NodeError is a failure of one node.
-type NodeError struct {
-	Node string
-	Err  error
-}
-
-func (e NodeError) Error() string { return "node " + e.Node + ": " + e.Err.Error() }
-
-func (e NodeError) Unwrap() error { return e.Err }
-
-// FailedNode implements platform.NodeFailure.
-func (e NodeError) FailedNode() string { return e.Node }

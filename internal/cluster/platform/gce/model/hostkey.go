@@ -9,6 +9,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -65,7 +66,7 @@ var ErrNewHostKeys = errors.New("host_keys is set, but a new machine generates i
 func (c Config) CheckHostKeys(todo Plan) (all Problems) {
 	for _, t := range slices.Concat(todo.Parallel, todo.Serial) {
 		if len(c.Nodes[t.Node].HostKeys) > 0 && len(t.Only([]Verb{CreateInstance}).Stages) > 0 {
-			all.Add(NodeError{Node: t.Node, Err: &problem.Cause{What: "its new machine would be refused", Err: ErrNewHostKeys,
+			all.Add(platform.NodeError{Node: t.Node, Err: &problem.Cause{What: "its new machine would be refused", Err: ErrNewHostKeys,
 				Next: "Remove the node's host_keys. Keys that an earlier apply has pinned stay pinned until their machine is replaced."}})
 		}
 	}

@@ -35,7 +35,7 @@ func (c Config) CheckSSDs(p platform.Cluster) Problems {
 	for _, n := range p.Nodes {
 		for i, s := range p.Stores {
 			if gb := gigabytes(s.SizeBytes); c.Nodes[n.Name].Local() && gb > machines.LocalSSDGB {
-				all.Add(NodeError{n.Name, &problem.Cause{What: fmt.Sprintf("a store of %d GB on a local SSD", gb), Err: ErrSSDSize,
+				all.Add(platform.NodeError{Node: n.Name, Err: &problem.Cause{What: fmt.Sprintf("a store of %d GB on a local SSD", gb), Err: ErrSSDSize,
 					Next: fmt.Sprintf("Configure at most %d GB in stores[%d].disk, or keep the node on a persistent disk.", machines.LocalSSDGB, i)}})
 			}
 		}

@@ -69,7 +69,7 @@ func PlanFor(want Wanted, have Observed) (Plan, error) {
 		t, serial, late, wrong := planNode(n, have, kept)
 		planGroup(&t, &serial, n, have)
 		for _, err := range wrong {
-			all.Add(NodeError{n.Name, err})
+			all.Add(platform.NodeError{Node: n.Name, Err: err})
 		}
 		if len(t.Stages) > 0 {
 			p.Parallel = append(p.Parallel, t)

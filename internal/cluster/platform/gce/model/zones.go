@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -49,7 +50,7 @@ func (o Observed) Hidden(want Wanted) []WantedNode {
 func HiddenError(nodes []WantedNode) error {
 	var all Problems
 	for _, n := range nodes {
-		all.Add(NodeError{n.Name, &problem.Cause{What: "it was not changed", Err: fmt.Errorf("%w: %s", ErrZoneUnresponsive, n.Instance.Zone),
+		all.Add(platform.NodeError{Node: n.Name, Err: &problem.Cause{What: "it was not changed", Err: fmt.Errorf("%w: %s", ErrZoneUnresponsive, n.Instance.Zone),
 			Next: "Apply again when https://status.cloud.google.com reports that the zone has recovered."}})
 	}
 	return all.Join("not all nodes could be inspected")
