@@ -116,6 +116,8 @@ func TestAccKilledSteps(t *testing.T) {
 		}
 		for {
 			steps := tf.planned()
+			// A plan lists the worst step first. Killing the apply there would complete all earlier steps.
+			slices.SortStableFunc(steps, func(a, b string) int { return phaseOf(a) - phaseOf(b) })
 			i := slices.IndexFunc(steps, isDue)
 			if i < 0 {
 				break
@@ -226,7 +228,6 @@ func (tf *workdir) reported(planned []string) {
 	if err != nil {
 		tf.t.Fatal(err)
 	}
-	phases := [][]string{{": create"}, {": leave"}, {": spec", ": join"}, {": restart", ": convert"}, {"allow new"}, {"setting "}}
 	var told []string
 	last := 0
 	for line := range strings.Lines(string(b)) {
@@ -235,9 +236,7 @@ func (tf *workdir) reported(planned []string) {
 			continue
 		}
 		told = append(told, line)
-		phase := slices.IndexFunc(phases, func(words []string) bool {
-			return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(line, w) })
-		})
+		phase := phaseOf(line)
 		if phase < last {
 			tf.t.Errorf("%q was reported out of order", line)
 		}
@@ -247,4 +246,12 @@ func (tf *workdir) reported(planned []string) {
 	if want := slices.Sorted(slices.Values(planned)); !slices.Equal(told, want) {
 		tf.t.Errorf("planned:\n  %s\nreported:\n  %s\nprogress file:\n%s", strings.Join(want, "\n  "), strings.Join(told, "\n  "), b)
 	}
+}
+
+// phaseOf returns the position of a step in an apply, or -1 for other steps, such as the start of an agent.
+func phaseOf(step string) int {
+	phases := [][]string{{": create"}, {": leave"}, {": spec", ": join"}, {": restart", ": convert"}, {"allow new"}, {"setting "}}
+	return slices.IndexFunc(phases, func(words []string) bool {
+		return slices.ContainsFunc(words, func(w string) bool { return strings.Contains(step, w) })
+	})
 }
