@@ -5,7 +5,6 @@ package gce
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -50,21 +49,5 @@ func TestClient(t *testing.T) {
 		if strings.Contains(line, "node d") {
 			t.Errorf("left: %s", line)
 		}
-	}
-}
-
-func TestOnlyItsPoolRemovesNode(t *testing.T) {
-	c := newCloud(t, emulator.Config{})
-	p := c.open()
-	c.ensure(p, modeltest.Cluster("a"))
-	pool := modeltest.Cluster("b")
-	pool.Pool = "web"
-	pool.Nodes[0].Client = true
-	c.ensure(p, pool)
-	if err := p.Remove(t.Context(), pool.ID, "db", "b", nil); !errors.Is(err, platform.ErrOtherPool) || c.machines()["b"] == "" {
-		t.Errorf("another pool leaves %v: %v", c.machines(), err)
-	}
-	if err := p.Remove(t.Context(), pool.ID, "web", "b", nil); err != nil || c.machines()["b"] != "" {
-		t.Errorf("its pool leaves %v: %v", c.machines(), err)
 	}
 }

@@ -143,7 +143,7 @@ func (p *Platform) Pending(ctx context.Context, c platform.Cluster) (platform.Pe
 		return nil, compute.WithAdvice("the project cannot be inspected", err)
 	}
 	want := p.cfg.Want(c, network)
-	todo, err := model.PlanFor(want, have.AfterPools())
+	todo, err := model.PlanFor(want, have.AfterPools(c.Name))
 	if errors.Is(err, model.ErrPartlyDestroyed) {
 		return platform.Pending{"": {{Text: "finish destroying cluster " + strings.Join(have.DestroyingIDs(), ", ") + ", and create it again", Irreversible: true}}}, nil
 	}
@@ -297,7 +297,7 @@ func (p *Platform) Narrow(ctx context.Context, c platform.Cluster, progress func
 func (p *Platform) NarrowAfterPool(ctx context.Context, id string, progress func(string)) error {
 	defer p.progress.To(progress)()
 	_, err := p.converge(ctx, id, func(have model.Observed) (model.Plan, error) {
-		return model.NarrowingAfterPool(have.Of(id)), nil
+		return model.NarrowingAfterPool(have.Of(id))
 	})
 	return err
 }

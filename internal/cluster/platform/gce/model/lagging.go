@@ -13,7 +13,7 @@ import (
 // Terraform changes a pool after its cluster, so the cluster cannot narrow its rules to a new service account. It notes that
 // account in their descriptions instead, and the pool whose machines are the last to follow narrows them.
 
-// lineNarrowTo starts the last line of such a description.
+// lineNarrowTo starts that note. It is the second line, because readers take all that follows LineProject as the project.
 const lineNarrowTo = "\nnarrow-to: "
 
 // Lagging returns the machines of client nodes that w neither lists nor covers with its rules. They are about to leave, or
@@ -29,18 +29,20 @@ func (w Wanted) Lagging(have Observed) []Instance {
 // leftToPools returns f, a form of the wanted rule, with the note if it is wider.
 func (f Firewall) leftToPools(want Firewall) Firewall {
 	if len(want.TargetAccounts) > 0 && !slices.Equal(f.TargetAccounts, want.TargetAccounts) {
-		f.Description = want.Description + lineNarrowTo + want.TargetAccounts[0]
+		owner, rest, _ := strings.Cut(want.Description, "\n")
+		f.Description = owner + lineNarrowTo + want.TargetAccounts[0] + "\n" + rest
 	}
 	return f
 }
 
 // narrowed returns an existing rule as its note requests it. A rule without a note stays as it is.
 func (f Firewall) narrowed() Firewall {
-	description, account, noted := strings.Cut(f.Description, lineNarrowTo)
+	owner, rest, noted := strings.Cut(f.Description, lineNarrowTo)
 	if !noted {
 		return f
 	}
-	f.Description = description
+	account, rest, _ := strings.Cut(rest, "\n")
+	f.Description = owner + "\n" + rest
 	f.TargetTags = nil
 	f.TargetAccounts = []string{account}
 	if strings.HasSuffix(f.Name, nodesSuffix) {
@@ -51,26 +53,39 @@ func (f Firewall) narrowed() Firewall {
 }
 
 // NarrowingAfterPool returns the changes that the cluster has left to its pools, if all its machines are known to have followed.
-func NarrowingAfterPool(have Observed) Plan {
+func NarrowingAfterPool(have Observed) (Plan, error) {
 	rules := slices.Clone(have.Firewalls)
 	for k, f := range rules {
-		if len(have.Unresponsive) == 0 && f.narrowed().covers(have.Instances) {
+		if f.narrowed().covers(have.Instances) {
 			rules[k] = f.narrowed()
 		}
 	}
-	return Plan{Parallel: narrowingTasks(planFirewall(rules, have.Firewalls), Wanted{}, have)}
+	t := planFirewall(rules, have.Firewalls)
+	if len(t.Stages) == 0 {
+		return Plan{}, nil
+	}
+	return Plan{Parallel: []Task{t}}, have.CheckComplete("not all machines are known to have the new account")
 }
 
 // AfterPools returns o with the rules that wait for a pool as that pool will leave them. The steps that a cluster shows then do
 // not depend on whether Terraform deletes the pool between its two plans.
-func (o Observed) AfterPools() Observed {
+func (o Observed) AfterPools(cluster string) Observed {
 	o.Firewalls = slices.Clone(o.Firewalls)
 	for k, f := range o.Firewalls {
-		if !f.narrowed().covers(o.Instances) {
-			o.Firewalls[k] = f.narrowed()
+		final := f.narrowed()
+		if !final.covers(o.Instances) && f.isWideFormOf(final, NetworkTag(cluster)) {
+			o.Firewalls[k] = final
 		}
 	}
 	return o
+}
+
+// isWideFormOf reports whether f admits the account of final, by name or by the cluster's tag. Otherwise it has drifted.
+func (f Firewall) isWideFormOf(final Firewall, tag string) bool {
+	admits := func(tags, accounts, needed []string) bool {
+		return len(intersection(needed, accounts)) == len(needed) || slices.Equal(tags, []string{tag})
+	}
+	return admits(f.TargetTags, f.TargetAccounts, final.TargetAccounts) && admits(f.SourceTags, f.SourceAccounts, final.SourceAccounts)
 }
 
 // LagNotices warns of the pools that keep the rules from being narrowed to the wanted account.
@@ -87,6 +102,6 @@ func (w Wanted) LagNotices(have Observed) []problem.Error {
 	}
 	slices.Sort(nodes)
 	return []problem.Error{{Field: "gce.service_account", What: "Client nodes have another service account",
-		Why:  "the firewall rules are not narrowed to the cluster's account until these nodes have it, or have left: " + strings.Join(nodes, ", "),
-		Next: "Give each pool the same gce.service_account. The apply in which the last one follows narrows the rules."}}
+		Why:  "the firewall rules follow the cluster's account, which these nodes do not have yet: " + strings.Join(nodes, ", "),
+		Next: "Give each pool the same gce.service_account. Rules that admit the former account keep it until the last pool has followed."}}
 }

@@ -56,12 +56,17 @@ func PlanFor(want Wanted, have Observed) (Plan, error) {
 	}
 	p.Narrow = narrowingTasks(narrow, want, have)
 	kept := whyNotRecreate(want, have)
+	owners := have.Owners()
 	for _, n := range want.Nodes {
 		if have.hides(n.Name, n.Instance.Zone, n.Known) {
 			continue // Ensure reports hidden nodes
 		}
 		if taken := have.conflicts(want.ID, n); len(taken) > 0 {
 			all = append(all, taken...)
+			continue
+		}
+		if err := platform.CheckPool(n.Name, owners[n.Name].Pool, n.Instance.Labels[LabelPool]); err != nil {
+			all.Add(platform.NodeError{Node: n.Name, Err: err})
 			continue
 		}
 		n.Disks = have.withOwnership(n.Disks)

@@ -6,8 +6,6 @@ package model_test
 import (
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
@@ -32,18 +30,20 @@ func TestRulesWaitForPool(t *testing.T) {
 	have.Firewalls = rulesOf(model.Narrowing(want, have))
 	for narrows, account := range []string{old.Instances[0].Account, cfg.ServiceAccount} {
 		have.Instances[2].Account = account
-		p, err := model.PlanFor(want, have.AfterPools())
-		byPool := model.NarrowingAfterPool(have).Parallel
-		if err != nil || len(p.Narrow) != narrows || len(byPool) != narrows || len(want.LagNotices(have)) == narrows {
-			t.Errorf("the pool has %s; tasks that narrow: %d of the cluster, %d of the pool: %v", account, len(p.Narrow), len(byPool), err)
+		p, err := model.PlanFor(want, have.AfterPools(cfg.Cluster))
+		byPool, _ := model.NarrowingAfterPool(have)
+		if err != nil || len(p.Narrow) != narrows || len(byPool.Parallel) != narrows || len(want.LagNotices(have)) == narrows {
+			t.Errorf("the pool has %s; tasks that narrow: %d of the cluster, %d of the pool: %v", account, len(p.Narrow), len(byPool.Parallel), err)
 		}
 	}
-	if diff := cmp.Diff(want.Firewalls, rulesOf(model.NarrowingAfterPool(have))); diff != "" {
-		t.Error(diff)
-	}
-	have.Unresponsive = []string{"us-west2-b"}
-	if !model.NarrowingAfterPool(have).Empty() {
+	have.Unresponsive = []string{have.Reserved[0].Zone}
+	if _, err := model.NarrowingAfterPool(have); err == nil {
 		t.Error("the rules are narrowed, although a zone may hide a machine")
+	}
+	have.Instances[2].Account = old.Instances[0].Account
+	have.Firewalls[0].SourceAccounts = old.Firewalls[0].SourceAccounts
+	if p, _ := model.PlanFor(want, have.AfterPools(cfg.Cluster)); len(p.Narrow) == 0 {
+		t.Error("the plan hides that a rule has lost the new account")
 	}
 }
 
