@@ -78,8 +78,9 @@ func (w *Apply) nextRemoval(ctx context.Context) (*step.Step, error) {
 
 // remove takes a node out of the cluster, and deletes its machine or disks.
 func (w *Apply) remove(ctx context.Context, name string) error {
-	if slices.Contains(w.Leaving.Clients, name) {
-		w.forget(ctx, name, observe.Agents(ctx, w.cluster(), w.Want.Servers()))
+	isClient := slices.Contains(w.Leaving.Clients, name)
+	if isClient {
+		w.stopClient(ctx, name)
 	} else {
 		if err := w.demoteIfNeeded(ctx, name); err != nil {
 			return err
@@ -89,12 +90,15 @@ func (w *Apply) remove(ctx context.Context, name string) error {
 		}
 	}
 	err := w.Leaving.From.Remove(ctx, w.ID, "", name, func(line string) { w.Step("%s", line) })
+	if isClient && !errors.Is(err, platform.ErrOtherPool) {
+		w.forget(ctx, name, observe.Agents(ctx, w.cluster(), w.Want.Servers()))
+	}
 	switch {
 	case errors.Is(err, platform.ErrOtherPool):
 		w.Notices = append(w.Notices, keptForPool(err))
 	case errors.Is(err, problem.ErrNoAnswer), errors.Is(err, platform.ErrReinstalled): // either may be permanent, which must not block the removal
 		w.Step("node %s: its machine was not cleaned up, and keeps its data", name)
-		hasCAKey := w.Want.HasOwnCA() && !slices.Contains(w.Leaving.Clients, name)
+		hasCAKey := w.Want.HasOwnCA() && !isClient
 		w.Notices = append(w.Notices, plan.NotErased(w.ID, name, hasCAKey, err))
 	case err != nil:
 		return err
@@ -167,12 +171,16 @@ func raftServers(ctx context.Context, p platform.Platform, nodes observe.Nodes) 
 	return all, nil
 }
 
-// forget stops a client's engine, if its agent responds, and removes it from the other nodes' member lists immediately.
-// They would otherwise reap it only after days.
-func (w *Apply) forget(ctx context.Context, name string, servers observe.Nodes) {
+// stopClient stops a client's engine, if its agent responds.
+func (w *Apply) stopClient(ctx context.Context, name string) {
 	if _, err := w.cluster().Node(name).Agent().Stop(ctx); err != nil {
 		w.Step("node %s: its engine was not stopped (%v)", name, err)
 	}
+}
+
+// forget removes a client from the other nodes' member lists immediately. They would otherwise reap it only after days. It
+// follows the platform's removal, which may find that a silent node belongs to a pool.
+func (w *Apply) forget(ctx context.Context, name string, servers observe.Nodes) {
 	ctx, cancel := context.WithTimeout(ctx, observe.AgentTimeout)
 	defer cancel()
 	c, err := servers.Client(w.Platform)

@@ -265,11 +265,18 @@ func (p *Pool) removeNode(ctx context.Context, from platform.Platform, name stri
 	p.Step("%s", plan.Leaves(name, true))
 	w := &Apply{Platform: p.Servers.Platform, Leaving: Leaving{From: from}, Step: p.Step}
 	s := observe.Agents(ctx, from, []string{name})[name].Status.Spec
-	if s == nil || (s.Cluster.ID == p.ID && s.Node == name) { // a mistyped address may be that of another node
-		if err := platform.CheckPool(name, spec.PoolOf(s), p.Want.Pool.Name); err != nil {
-			return err
-		}
+	if s != nil && (s.Cluster.ID != p.ID || s.Node != name) { // a mistyped address may be that of another node
+		return from.Remove(ctx, p.ID, p.Want.Pool.Name, name, w.report)
+	}
+	if err := platform.CheckPool(name, spec.PoolOf(s), p.Want.Pool.Name); err != nil {
+		return err
+	}
+	if s != nil {
+		w.stopClient(ctx, name)
+	}
+	err := from.Remove(ctx, p.ID, p.Want.Pool.Name, name, w.report)
+	if !errors.Is(err, platform.ErrOtherPool) {
 		w.forget(ctx, name, p.Servers.Nodes)
 	}
-	return from.Remove(ctx, p.ID, p.Want.Pool.Name, name, w.report)
+	return err
 }

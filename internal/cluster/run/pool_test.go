@@ -84,6 +84,11 @@ func TestPoolNodeJoinsNothingElse(t *testing.T) {
 
 func TestPoolKeepsNodeThatAnotherHasJustCreated(t *testing.T) {
 	p := poolOfX(t)
+	p.Step = func(format string, _ ...any) {
+		if strings.Contains(format, "force-leave") {
+			t.Error("it tries to prune the node")
+		}
+	}
 	from := removing{&clustertest.Platform{}, platform.CheckPool("x", "db", "web")}
 	if err := p.Remove(t.Context(), from, []string{"x"}); err != nil || len(p.Notices) != 1 || !strings.Contains(p.Notices[0].Why, "the pool db") {
 		t.Errorf("the notices are %v: %v", p.Notices, err)

@@ -134,9 +134,11 @@ func parseLook(address string, out []byte) (inspection, error) {
 				Next: "Restore the file from a copy, or, if the machine holds nothing that is needed, remove " + stateDir + " there."}
 		}
 		f.spec = &spec.Spec.claim
-		f.pool = cmp.Or(f.pool, spec.Spec.NodeMeta[platform.PoolKey])
 		for _, s := range spec.Spec.Servers {
 			f.servers = append(f.servers, s.Name)
+		}
+		if !slices.Contains(f.servers, f.spec.Node) {
+			f.pool = cmp.Or(f.pool, spec.Spec.NodeMeta[platform.PoolKey])
 		}
 	}
 	return f, nil

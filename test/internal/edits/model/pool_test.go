@@ -4,6 +4,7 @@
 package model_test
 
 import (
+	"slices"
 	"strings"
 	"testing"
 
@@ -45,18 +46,27 @@ func TestClusterLeavesNodeOfPool(t *testing.T) {
 		w := model.New(t, edits.SSH)
 		right := withNodeW(edits.SSH, edits.Pooled)
 		wrong := withNodeW(edits.SSH, edits.Pooled, edits.Client)
+		accept := func(c edits.Config) []string {
+			p := w.Plan(c)
+			if p.Refusal != "" {
+				t.Fatal(p.Refusal)
+			}
+			return p.Lines
+		}
 		apply(t, w, right, edits.Interruption{})
 		w.Kill("w")
-		w.Plan(wrong)
+		accept(wrong)
 		if o := w.Apply(edits.Interruption{}); o.Error == "" {
 			t.Fatal("a node without a machine has joined")
 		}
 		w.Heal()
-		w.Plan(wrong)
+		accept(wrong)
 		if o := w.Apply(edits.Interruption{}); !strings.Contains(o.Error, "belongs to the pool web") {
 			t.Fatalf("the cluster takes the node: %+v", o)
 		}
-		w.Plan(right)
+		if lines := accept(right); !slices.Contains(lines, "node w: leave the cluster") {
+			t.Fatalf("the state lacks the node: %v", lines)
+		}
 		if o := w.Apply(edits.Interruption{}); o.Error != "" || len(o.Disruptions) > 0 || w.Differs(right) != "" {
 			t.Errorf("the revert: %s %v %s", o.Error, o.Disruptions, w.Differs(right))
 		}
