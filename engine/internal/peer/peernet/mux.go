@@ -197,9 +197,12 @@ func (m *Mux) Listen(address string) error {
 	if err != nil {
 		return err
 	}
-	m.listeners = append(m.listeners, m.wrap(ln))
+	m.AddListener(ln)
 	return nil
 }
+
+// AddListener is Listen for a listener that the caller has opened. The Mux closes it.
+func (m *Mux) AddListener(ln net.Listener) { m.listeners = append(m.listeners, m.wrap(ln)) }
 
 // wrap adds the limits of the server port and TLS to a listener.
 func (m *Mux) wrap(ln net.Listener) net.Listener {

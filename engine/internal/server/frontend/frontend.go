@@ -175,10 +175,7 @@ func (f *Frontend) ListenPeers() error {
 		return listenError("server RPC", f.opts.ServerAddress, "ports.server", err)
 	}
 	if address := f.opts.Listeners.Gossip; address != "" {
-		if err := f.mux.Listen(address); err != nil {
-			f.log.Warn("cannot open the gossip port: other nodes must join at the server port", "address", address, "error", err)
-			f.unopened.add("the gossip port at "+address, err, "Free the port or change ports.serf_lan, and restart the node")
-		}
+		f.mux.AddListener(f.listenEventually("the gossip port", "ports.serf_lan", address, f.sockets.Network(f.opts.Network).Listen))
 	}
 	return nil
 }

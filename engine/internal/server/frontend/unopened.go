@@ -4,17 +4,21 @@
 package frontend
 
 import (
+	"context"
 	"maps"
+	"net"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// reopenInterval is the time between attempts to open a DNS port.
+// reopenInterval is the time between attempts to open a port that a node can run without.
 const reopenInterval = 5 * time.Second
 
 // unopened holds a problem for each configured listener that the node runs without.
@@ -70,3 +74,76 @@ func (f *Frontend) listenDNS(cfg dnsserver.Config, addresses []string) (closed [
 	f.explainer.Store(dnsserver.NewExplainer(cfg, len(f.dns) > 0))
 	return closed
 }
+
+// listenEventually opens a port that the node can run without. While that fails, the status has a problem, and the
+// listener's Accept keeps trying. key is the port's configuration key.
+func (f *Frontend) listenEventually(name, key, address string, listen func(string) (net.Listener, error)) net.Listener {
+	listener := name + " at " + address
+	open := func() (net.Listener, error) {
+		ln, err := listen(address)
+		if err == nil {
+			f.unopened.remove(listener)
+		} else if f.unopened.add(listener, err, "Free the port, which the node keeps trying, or change "+key) {
+			f.log.Warn("cannot open "+name+" yet", "address", address, "error", err)
+		}
+		return ln, err
+	}
+	if ln, err := open(); err == nil {
+		return ln
+	}
+	late := &lateListener{address: address, open: open}
+	late.ctx, late.cancel = context.WithCancel(context.Background())
+	return late
+}
+
+// A lateListener opens its port in Accept.
+type lateListener struct {
+	address string
+	open    func() (net.Listener, error)
+	ctx     context.Context // canceled by Close
+	cancel  context.CancelFunc
+
+	mu struct {
+		sync.Mutex // held until the port is open, or ctx is canceled
+		opened     net.Listener
+	}
+}
+
+// await returns the open listener, or net.ErrClosed.
+func (l *lateListener) await() (net.Listener, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for l.mu.opened == nil {
+		retry.Sleep(l.ctx, reopenInterval)
+		if l.ctx.Err() != nil {
+			return nil, net.ErrClosed
+		}
+		if ln, err := l.open(); err == nil {
+			l.mu.opened = ln
+		}
+	}
+	return l.mu.opened, nil
+}
+
+// Accept implements net.Listener.
+func (l *lateListener) Accept() (net.Conn, error) {
+	ln, err := l.await()
+	if err != nil {
+		return nil, err
+	}
+	return ln.Accept()
+}
+
+// Close implements net.Listener.
+func (l *lateListener) Close() error {
+	l.cancel()
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.opened == nil {
+		return nil
+	}
+	return l.mu.opened.Close()
+}
+
+// Addr implements net.Listener.
+func (l *lateListener) Addr() net.Addr { return peernet.Addr(l.address) }
