@@ -34,7 +34,7 @@ func adapt(cfg Config) wiring.Config {
 		Addresses:       cfg.Addresses,
 		Reload:          cfg.Reload,
 		Stop:            cfg.Stop,
-		Datacenters:     cfg.Datacenters,
+		Datacenters:     func() map[string]Elsewhere { return cfg.Datacenters },
 		Relay:           cfg.Relay,
 		Local:           cfg.Local,
 		ClientNode:      cfg.ClientNode,

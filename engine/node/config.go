@@ -46,6 +46,8 @@ type Config struct {
 
 	// Datacenters are other clusters that clients may query through this node.
 	Datacenters []Datacenter
+	// WAN, if set, makes a server find further datacenters, and serve their requests.
+	WAN *WAN
 
 	// BindAddress is the IP address that listeners bind. It must be a loopback address unless Security is set, and then
 	// applies to the listeners with TLS.
@@ -280,7 +282,7 @@ func (c *Config) validate() error {
 	if err := c.validateListeners(); err != nil {
 		return err
 	}
-	for _, check := range []func() error{c.validateStores, c.validateServers, c.validateLog, c.validateTiming, c.validateGossip, c.validateDatacenters, c.validateDefinitions} {
+	for _, check := range []func() error{c.validateStores, c.validateServers, c.validateLog, c.validateTiming, c.validateGossip, c.validateDatacenters, c.validateWAN, c.validateDefinitions} {
 		if err := check(); err != nil {
 			return err
 		}
@@ -493,7 +495,7 @@ func (c *Config) frontend() frontend.Options {
 		HTTPHosts: c.HTTPHosts, DisableFastPath: c.DisableHTTPFastPath, DNSAddress: c.DNSAddress, Domain: c.Domain, DNS: c.DNS,
 		Restrictions: c.restrictions(), MetricNames: c.metricNames(), MetricsTo: c.metricReceivers(),
 		ConfigProblems: c.ConfigProblems, HostProblems: c.HostProblems, TimeOfDay: c.TimeOfDay,
-		Gossip: c.Gossip, Network: c.Network, ListenHTTP: c.ListenHTTP, ListenDNS: c.ListenDNS,
+		Gossip: c.Gossip, WAN: c.WAN, Network: c.Network, ListenHTTP: c.ListenHTTP, ListenDNS: c.ListenDNS,
 		Security: c.Security, Times: c.Times, Reload: c.Reload, Stop: c.Stop, Logger: c.Logger,
 	}
 }

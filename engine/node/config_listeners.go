@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/wan"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 )
 
@@ -17,6 +18,8 @@ type (
 	Listeners = frontend.Listeners
 	// SocketPermissions are the permissions of a node's Unix sockets.
 	SocketPermissions = frontend.SocketPermissions
+	// WAN configures the port at which the servers of several datacenters find each other.
+	WAN = wan.Config
 )
 
 // validatePlain checks the addresses of plain HTTP and DNS.
@@ -45,6 +48,26 @@ func (c *Config) validatePlain() error {
 		if err := requireLoopback(l.field, host); err != nil && !c.Listeners.Plaintext {
 			return err
 		}
+	}
+	return nil
+}
+
+// validateWAN refuses a WAN port that is less protected than the server port.
+func (c *Config) validateWAN() error {
+	w := c.WAN
+	if w == nil {
+		return nil
+	}
+	host, _, err := net.SplitHostPort(w.Address)
+	switch {
+	case err != nil:
+		return refuse("WAN.Address", w.Address, "use host:port")
+	case w.Lookup == nil:
+		return refuse("WAN.Lookup", "", "specify how to find other servers")
+	case w.Security == nil && c.Security != nil:
+		return refuse("WAN.Security", "", "it is required with Security")
+	case w.Security == nil && !c.Listeners.Plaintext:
+		return requireLoopback("WAN.Address", host)
 	}
 	return nil
 }

@@ -212,7 +212,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline, listening bool
 		Services:        n.services,
 		Surveyor:        surveyor,
 		Autopilot:       n.autopilot(),
-		Datacenters:     frontend.Relays(cfg.Datacenters, cfg.RetryWindow, n.log),
+		Datacenters:     n.front.Datacenters(cfg.Datacenters),
 		ServersByNodeID: cfg.ServersByNodeID,
 	}
 	if err := clock.Extend(startCatchUpTimeout, func() error {
@@ -223,6 +223,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline, listening bool
 	}); err != nil {
 		return err
 	}
+	n.front.ServeWAN(handlers)
 	handlers.Wrap = links.Config{Server: n, Views: n.views, Draining: n.front.Draining()}.Wrap
 	n.front.ServeRelayed(handlers, n.views, first.members.Lineage, n.access.Enforcement)
 	n.front.Mux().Serve()

@@ -34,6 +34,7 @@ func (f *File) Config() (*Config, error) {
 		{allNodes, f.dnsOptions},
 		{allNodes, f.loadBalancer},
 		{serversOnly, f.datacenters},
+		{allNodes, infallible(f.wan)},
 		{serversOnly, infallible(f.leaderPlacement)},
 		{allNodes, f.applyOptions},
 		{allNodes, infallible(f.gossip)},

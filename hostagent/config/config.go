@@ -59,7 +59,9 @@ type Config struct {
 	Unenforced []Unenforced
 	// DogStatsD is zero unless metrics are sent there.
 	DogStatsD DogStatsD `json:",omitzero"`
-	// Unfederated is the result of Source.Unfederated, if the caller adds it.
+	// WAN is nil unless the server looks for other datacenters.
+	WAN *WAN `json:",omitempty"`
+	// Unfederated has what prevents that, and the result of Source.Unfederated if the caller adds it.
 	Unfederated []Unfederated `json:",omitempty"`
 	// Exposed lists the listeners that only Input.AcceptExposure permits.
 	Exposed []Exposure `json:",omitempty"`

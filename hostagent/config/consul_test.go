@@ -78,8 +78,8 @@ func TestConsulServer(t *testing.T) {
 		t.Errorf("warnings %q", c.Warnings)
 	}
 	for _, key := range []string{"ports.serf_wan", "ui_config"} {
-		if !slices.ContainsFunc(said.Unknown, func(k string) bool { return strings.HasPrefix(k, key) }) {
-			t.Errorf("%s is silently ignored: %q", key, said.Unknown)
+		if warnings := said.IgnoredWarnings(c); !slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, key) }) {
+			t.Errorf("%s is silently ignored: %q", key, warnings)
 		}
 	}
 }

@@ -28,7 +28,7 @@ type Unfederated struct {
 	Key, Why, Next string
 }
 
-// Unfederated returns such keys of a server.
+// Unfederated returns such keys of a server, apart from those that c already has.
 func (s *Source) Unfederated(c *Config) (all []Unfederated) {
 	if c.Client != nil {
 		return nil
@@ -37,13 +37,16 @@ func (s *Source) Unfederated(c *Config) (all []Unfederated) {
 	for _, k := range s.keys {
 		values[currentName(k.Name)] = k.value
 	}
-	for _, key := range []string{"retry_join_wan", "start_join_wan"} {
-		if strings.Trim(values[key], "[]") != "" && len(c.Datacenters) == 0 {
-			all = append(all, Unfederated{key, "requests for other datacenters fail", "Add a block other_datacenters for each of them, or remove the key"})
+	for _, key := range []string{"primary_datacenter", "acl_datacenter"} {
+		if primary := values[key]; c.Access.ACLs && primary != "" && !strings.EqualFold(primary, c.Datacenter) {
+			all = append(all, Unfederated{key, notReplicated, "Create the tokens and policies in this datacenter, and set the key to its name"})
 		}
 	}
-	if primary := values["primary_datacenter"]; c.Access.ACLs && primary != "" && !strings.EqualFold(primary, c.Datacenter) {
-		all = append(all, Unfederated{"primary_datacenter", notReplicated, "Create the tokens and policies in this datacenter, and remove the key"})
+	if strings.Trim(values["primary_gateways"], "[]") != "" {
+		all = append(all, Unfederated{"primary_gateways", noMesh, "Replace the key with retry_join_wan"})
+	}
+	if c.WAN != nil && values["translate_wan_addrs"] == "true" {
+		all = append(all, Unfederated{"translate_wan_addrs", notTranslated, "Register addresses that all datacenters can reach, and remove the key"})
 	}
 	return all
 }

@@ -123,6 +123,12 @@ type File struct {
 
 	// OtherDatacenters are clusters that clients may query through this node.
 	OtherDatacenters []OtherDatacenter `json:"other_datacenters,omitempty"`
+	// RetryJoinWAN and StartJoinWAN are servers through which further datacenters are found. SerfWAN is the address of
+	// the WAN port, and AdvertiseAddrWAN the one that they use. All four need Consul's defaults.
+	RetryJoinWAN     []string `json:"retry_join_wan,omitempty"`
+	StartJoinWAN     []string `json:"start_join_wan,omitempty"`
+	SerfWAN          string   `json:"serf_wan,omitempty"`
+	AdvertiseAddrWAN string   `json:"advertise_addr_wan,omitempty"`
 
 	NodeMeta                map[string]string `json:"node_meta,omitempty"`
 	EnableScriptChecks      bool              `json:"enable_script_checks,omitempty"`
@@ -171,6 +177,8 @@ type Ports struct {
 	DNS    int `json:"dns,omitempty"`
 	// SerfLAN is a second server port, for nodes that join at Consul's gossip port.
 	SerfLAN int `json:"serf_lan,omitempty"`
+	// SerfWAN is the port for the servers of other datacenters.
+	SerfWAN int `json:"serf_wan,omitempty"`
 }
 
 // Performance is Consul's block performance.

@@ -25,6 +25,11 @@ func declaredRows() []row {
 		{name: "autopilot.server_stabilization_time", least: "0s"},
 		{name: "other_datacenters", guard: protects,
 			needs: []string{"datacenter", "other_datacenters.ca_file", "other_datacenters.cert_file", "other_datacenters.key_file"}},
+		{name: "retry_join_wan", tolerant: true, merge: appends},
+		{name: "start_join_wan", tolerant: true, merge: appends},
+		{name: "advertise_addr_wan", tolerant: true, unsupported: notSupported},
+		{name: "serf_wan", tolerant: true, unsupported: notSupported},
+		{name: "ports.serf_wan", tolerant: true},
 		{name: "leave_on_terminate", attribute: "server.leave_on_terminate", adapt: noteStaying},
 		{name: "leave_on_interrupt", attribute: "server.leave_on_interrupt", role: serversQuietly},
 		{name: "skip_leave_on_interrupt", attribute: "server.skip_leave_on_interrupt", adapt: noteLeaving},
@@ -222,17 +227,12 @@ func declaredRows() []row {
 		{name: "ports.sidecar", unsupported: noMesh},
 		{name: "ports.expose", unsupported: noMesh},
 		{name: "ports.proxy", unsupported: noMesh},
-		{name: "primary_datacenter", unsupported: noWAN},
-		{name: "retry_join_wan", unsupported: noWAN},
-		{name: "start_join_wan", unsupported: noWAN},
-		{name: "retry_interval_wan", unsupported: noWAN},
-		{name: "retry_max_wan", unsupported: noWAN},
-		{name: "reconnect_timeout_wan", unsupported: noWAN},
-		{name: "advertise_addr_wan", unsupported: noWAN},
-		{name: "serf_wan", unsupported: noWAN},
-		{name: "ports.serf_wan", unsupported: noWAN, always: "-1"},
-		{name: "gossip_wan", unsupported: noWAN},
-		{name: "translate_wan_addrs", unsupported: noWAN, always: "false"},
+		{name: "primary_datacenter", unsupported: notReplicated},
+		{name: "retry_interval_wan", unsupported: fixedWAN},
+		{name: "retry_max_wan", unsupported: joinsForever, always: "0"},
+		{name: "reconnect_timeout_wan", unsupported: fixedWAN},
+		{name: "gossip_wan", unsupported: fixedWAN},
+		{name: "translate_wan_addrs", unsupported: notTranslated, always: "false"},
 		{name: "enable_syslog", unsupported: logsElsewhere, always: "false"},
 		{name: "syslog_facility", unsupported: logsElsewhere},
 		{name: "ui", unsupported: consoleServed, always: "true"},
@@ -288,7 +288,8 @@ const (
 	fixedNames      = "an issued certificate has only the node's name and address"
 	noAutoConfig    = "servers do not send configuration to nodes that join"
 	noMesh          = "Holdfast has no service mesh"
-	noWAN           = "datacenters share neither gossip nor tokens: use other_datacenters"
+	fixedWAN        = "other datacenters are contacted with fixed timing"
+	notTranslated   = "other datacenters get the same addresses as this one"
 	logsElsewhere   = "log sinks are configured in log_config_file"
 	consoleServed   = "the console is always served at /ui, unless http_config.block_endpoints blocks it"
 	fixedGossip     = "gossip uses bind_addr, advertise_addr and fixed timing"

@@ -20,9 +20,11 @@ func (f *File) Values() map[string]string {
 	g := *f
 	g.ConvertLog, g.WALFailover, g.RaftLogStore = false, "", f.RaftLogStore.WithDefaults()
 	g.ACL.Tokens = f.ACL.Tokens.hidden()
-	g.RetryJoin = slices.Clone(f.RetryJoin)
-	for i, entry := range g.RetryJoin {
-		g.RetryJoin[i] = shownJoin(entry)
+	for _, list := range []*[]string{&g.RetryJoin, &g.RetryJoinWAN, &g.StartJoinWAN} {
+		*list = slices.Clone(*list)
+		for i, entry := range *list {
+			(*list)[i] = shownJoin(entry)
+		}
 	}
 	g.Stores = slices.Clone(f.Stores)
 	for i := range g.Stores {

@@ -251,6 +251,7 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 	if cfg.Datacenters, err = datacenters(c.Datacenters); err != nil {
 		return command.ConfigError{Err: err}
 	}
+	joinWAN(c, &cfg, certs)
 	cfg.LocateServers = listed.Numbered() && !hasAgent(c) // such a list does not say which server is where
 	pending, err := identify(ctx, c, &cfg, log)
 	if err != nil {

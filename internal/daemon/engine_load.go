@@ -126,8 +126,8 @@ func (l *loader) completeWith(said *config.Source, build func(*config.File) (*co
 	dropUnsupportedWatches(c)
 	c.Invalid = dropInvalid(c)
 	c.Running = report
-	if l.env.Profile.Has(profile.ReportsFederation) {
-		c.Unfederated = said.Unfederated(c)
+	if l.env.Profile.Has(profile.Federation) {
+		c.Unfederated = append(c.Unfederated, said.Unfederated(c)...)
 	}
 	definitions, _ := definitionsOf(c).Parse(c.Node, scriptChecksOf(c)) // the invalid ones were dropped
 	c.Warnings = append(c.Warnings, definitions.Warnings...)

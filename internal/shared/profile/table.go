@@ -12,7 +12,7 @@ const (
 	AcceptsExposure
 	AnnouncesStart
 	ConsulMetrics
-	ReportsFederation
+	Federation
 	ConsulVariables
 	ConsulFlags
 	ConsulVersion
@@ -45,9 +45,9 @@ var Table = [traits]Row{
 	},
 	AnnouncesStart: {"A started engine", "Logs its addresses", "Also logs `Consul agent running!`, which test libraries wait for"},
 	ConsulMetrics:  {"Metrics", "Holdfast's, without a prefix", "Also [Consul's key metrics](metrics.md#under-the-name-consul), with its prefix and quantiles"},
-	ReportsFederation: {
-		"`retry_join_wan` without [`other_datacenters`](configuration.md#other-datacenters), and ACLs with another `primary_datacenter`",
-		"Are logged as ignored", "Are also problems in the status of a server, because they neither connect datacenters nor replicate tokens",
+	Federation: {
+		"`retry_join_wan` and the other keys for federation", "Are logged as ignored",
+		"[Connect datacenters](configuration.md#joining-datacenters). What has no effect, such as the replication of tokens, is a problem in a server's status",
 	},
 	ConsulVariables: {"Environment variables", "`HOLDFAST_HTTP_ADDR` and the like", "`CONSUL_HTTP_ADDR` and the like take precedence"},
 	ConsulFlags: {

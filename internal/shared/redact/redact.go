@@ -71,7 +71,7 @@ func LogLine(line string) string {
 // ConfigValue returns the value of a configuration key as it may be shown.
 func ConfigValue(key, value string) string {
 	switch {
-	case key == "retry_join":
+	case key == "retry_join", key == "retry_join_wan", key == "start_join_wan":
 		return joinArgument.ReplaceAllStringFunc(value, func(argument string) string {
 			if name, _, _ := strings.Cut(argument, "="); name != "provider" {
 				return name + "=" + Placeholder

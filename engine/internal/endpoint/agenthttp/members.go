@@ -246,7 +246,7 @@ func (e *Endpoints) gossiped(pool *gossip.Pool, servers []contract.Member) []age
 	return all
 }
 
-var errNoWAN = request.Unsupported("WAN gossip pools (?wan)", "list other datacenters in other_datacenters")
+var errNoWAN = request.Unsupported("WAN gossip pools (?wan)", "list other datacenters in other_datacenters, or in retry_join_wan of consul agent")
 
 const (
 	// remoteMembersTimeout is the timeout for listing the members of another datacenter.
@@ -262,7 +262,7 @@ func (e *Endpoints) allServers(ctx context.Context, here []agentMember) []agentM
 	var mu sync.Mutex
 	var wg sync.WaitGroup
 	all := named(here, e.node.Datacenter)
-	for name, there := range e.node.Datacenters {
+	for name, there := range e.node.Datacenters() {
 		wg.Go(func() {
 			members, err := membersOf(ctx, there)
 			if err != nil {

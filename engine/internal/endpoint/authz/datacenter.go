@@ -88,7 +88,9 @@ func (g *Guard) identityIn(ctx context.Context, p *request.Params, secret string
 		return nil, err
 	}
 	_, allows := g.Access.On()
-	return g.authorities[strings.ToLower(p.Datacenter)].Resolve(state.All, secret, allows)
+	name := strings.ToLower(p.Datacenter)
+	authority, _ := g.authorities.LoadOrStore(name, &acl.Authority{Datacenter: name})
+	return authority.(*acl.Authority).Resolve(state.All, secret, allows) //nolint:forcetypeassert // the map holds only this type
 }
 
 // reauthorizing discards the response to a request that is no longer authorized when the response starts.

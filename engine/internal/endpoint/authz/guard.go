@@ -13,6 +13,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
@@ -60,7 +61,7 @@ type Guard struct {
 	backend     Backend
 	audit       audit
 	revocations revocation.Watcher[watchKey]
-	authorities map[string]*acl.Authority // by remote datacenter
+	authorities sync.Map // *acl.Authority by remote datacenter
 
 	// These are nil if the node lacks them.
 	services   *localstate.Agent
@@ -71,22 +72,17 @@ type Guard struct {
 // New returns the Guard of a node.
 func New(node *request.Node, cfg Config) *Guard {
 	cfg.Restrictions.ACL.Start()
-	g := &Guard{
+	return &Guard{
 		Access:       cfg.Access,
 		Restrictions: cfg.Restrictions,
 		Setup:        cfg.Backend,
 		node:         node,
 		backend:      cfg.Backend,
 		audit:        audit{log: node.Log.Named("audit")},
-		authorities:  map[string]*acl.Authority{},
 		services:     cfg.Services,
 		controller:   cfg.Admission,
 		joiner:       cfg.Joiner,
 	}
-	for name := range node.Datacenters {
-		g.authorities[name] = &acl.Authority{Datacenter: name}
-	}
-	return g
 }
 
 // Lister is a Backend that returns lists in pieces, so that a long list is never held in memory. Other backends return

@@ -86,7 +86,7 @@ func (g *Guard) Restrict(r *http.Request, relayedToDeny func(*http.Request) bool
 			return r, err
 		}
 	}
-	if fallback != "" && request.SecretOf(r) == "" {
+	if fallback != "" && !g.node.WAN && request.SecretOf(r) == "" { // the default token is for this node's own clients
 		r = r.Clone(r.Context())
 		r.Header.Set("X-Consul-Token", fallback)
 	}

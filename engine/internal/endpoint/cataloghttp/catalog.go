@@ -196,7 +196,7 @@ func serveInstances[T any](e *Endpoints, w http.ResponseWriter, r *http.Request,
 
 // Datacenters lists the local datacenter first, and the others by name rather than by distance.
 func (e *Endpoints) Datacenters(w http.ResponseWriter, _ *http.Request, p *request.Params) error {
-	return request.WriteJSON(w, append([]string{e.node.Datacenter}, slices.Sorted(maps.Keys(e.node.Datacenters))...), p.Pretty)
+	return request.WriteJSON(w, append([]string{e.node.Datacenter}, slices.Sorted(maps.Keys(e.node.Datacenters()))...), p.Pretty)
 }
 
 // clientAddress returns the catalog address of the machine that sent a request. A client on this node's machine

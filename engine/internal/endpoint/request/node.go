@@ -29,7 +29,9 @@ type Node struct {
 	Log    hclog.Logger
 	// Datacenter is the name of the local datacenter, in lower case. Datacenters are the others that ?dc may select.
 	Datacenter  string
-	Datacenters map[string]RemoteDatacenter
+	Datacenters Datacenters
+	// WAN means that the callers are servers of other datacenters.
+	WAN bool
 	// Relays is true on a client node, which has no data and relays most requests to the servers.
 	Relays bool
 	// Lacks is what the backend cannot do. It is zero on a server.
@@ -85,6 +87,9 @@ type RemoteDatacenter interface {
 	http.Handler
 	http.RoundTripper
 }
+
+// Datacenters returns the other datacenters that are currently known, by lowercase name. The map never changes.
+type Datacenters = func() map[string]RemoteDatacenter
 
 // Params parses the query of a request that this datacenter serves. A ?dc that names another datacenter is an error.
 func (n *Node) Params(query string) (Params, error) {

@@ -86,6 +86,9 @@ func (rt *Router) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 func (rt *Router) serve(w http.ResponseWriter, r *http.Request) error {
 	path := r.URL.Path
 	route := rt.routes.find(path)
+	if rt.node.WAN && !servedOnWAN(path) {
+		return errNotOnWAN
+	}
 	if there := rt.remoteDatacenter(r.URL.RawQuery); there != nil {
 		if route == nil {
 			return rt.guard.Forward(w, r, there, authz.Right{}, "", "")
@@ -157,16 +160,29 @@ func (rt *Router) serveRoute(w http.ResponseWriter, r *http.Request, route *rout
 	return rt.guard.Audited(action, route.right, route.serve, w, r, &p)
 }
 
-// remoteDatacenter returns the remote datacenter that ?dc selects, or nil if this node serves the request.
+// remoteDatacenter returns the remote datacenter that ?dc selects, or nil if this node serves the request. Other
+// datacenters cannot use this node's access to a third one.
 func (rt *Router) remoteDatacenter(query string) request.RemoteDatacenter {
-	if len(rt.node.Datacenters) == 0 || !strings.Contains(query, "dc=") {
+	if rt.node.WAN || !strings.Contains(query, "dc=") {
 		return nil
 	}
 	p, err := request.ParseParams(query)
 	if err != nil {
 		return nil // the local handler reports the error
 	}
-	return rt.node.Datacenters[strings.ToLower(p.Datacenter)]
+	return rt.node.Datacenters()[strings.ToLower(p.Datacenter)]
+}
+
+var errNotOnWAN = request.Error(http.StatusForbidden, "this endpoint of a node is not served to other datacenters: omit ?dc, or send the request to that node")
+
+// servedOnWAN reports whether other datacenters may use a path. They get the cluster's data, and of the node's own routes
+// only those that forwarding and the list of all servers need.
+func servedOnWAN(path string) bool {
+	if path == readyPath || path == membersPath {
+		return true
+	}
+	traits := Traits(path)
+	return strings.HasPrefix(path, "/v1/") && (!traits.Has(routeattr.Local) || traits.Has(routeattr.PerDatacenter))
 }
 
 // relayed reports whether a client node forwards a request to a server. Events are handled locally unless they target

@@ -64,6 +64,8 @@ const (
 const (
 	kvPath      = "/v1/kv/"
 	consolePath = "/ui"
+	readyPath   = "/_status/ready"
+	membersPath = "/v1/agent/members"
 	// clusterStatusPath is served by servers only. Client nodes relay it, unlike the other status routes.
 	clusterStatusPath = "/_status/cluster"
 )
@@ -125,7 +127,7 @@ func (e Endpoints) table() []route {
 		{"/v1/snapshot", "GET,PUT,POST", operator.Snapshot, authz.ACLWriteRight, authz.AwaitUnlessStale, routeattr.SetupWrites | routeattr.Archive | routeattr.Stream, actions{"GET": "snapshot.save", "PUT": "snapshot.restore", "POST": "snapshot.check"}}, // contains every key and token
 
 		{"/v1/agent/self", "GET", agent.Self, authz.AgentRight, authz.AwaitNever, nodeAdmin | routeattr.Unlimited, nil},
-		{"/v1/agent/members", "GET", agent.Members, authz.PerNode, authz.AwaitNever, nodeAdmin | routeattr.Unlimited, nil},
+		{membersPath, "GET", agent.Members, authz.PerNode, authz.AwaitNever, nodeAdmin | routeattr.Unlimited, nil},
 		{"/v1/agent/version", "GET", agent.Version, authz.AgentRight, authz.AwaitNever, nodeAdmin, nil},
 		{"/v1/agent/host", "GET", agent.Host, authz.OperatorRight, authz.AwaitNever, nodeAdmin, nil},
 		{"/v1/agent/usage", "GET", operator.NodeUsage, authz.OperatorRight, authz.AwaitNever, nodeAdmin | routeattr.Unlimited, nil},
@@ -207,7 +209,7 @@ func (e Endpoints) table() []route {
 		{profiling.Path, "GET", agent.DebugProfile, authz.OperatorRight, authz.AwaitNever, nodeData | routeattr.Stream, nil},
 
 		{clusterStatusPath, "GET", operator.ClusterStatus, authz.Public, authz.AwaitNever, monitoring, nil}, // a summary of what the servers' public routes show
-		{"/_status/ready", "GET", operator.Ready, authz.Public, authz.AwaitNever, monitoring | routeattr.Local | routeattr.ReportsHealth, nil},
+		{readyPath, "GET", operator.Ready, authz.Public, authz.AwaitNever, monitoring | routeattr.Local | routeattr.ReportsHealth, nil},
 		{"/_status/stores", "GET", operator.Stores, authz.Public, authz.AwaitNever, monitoring | routeattr.Local, nil}, // polled by the host agent and by load balancers
 	}
 }

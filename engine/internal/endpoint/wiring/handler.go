@@ -57,7 +57,7 @@ type Config struct {
 	Addresses           agenthttp.Addresses
 	Reload              func(context.Context) error
 	Stop                func()
-	Datacenters         map[string]request.RemoteDatacenter
+	Datacenters         request.Datacenters
 	Relay               http.Handler
 	Local               []string
 	ClientNode          bool
@@ -72,6 +72,8 @@ type Config struct {
 	Usage               *usage.Meter
 	Explainer           explainhttp.Explainer
 
+	// WAN is as in request.Node.
+	WAN bool
 	// Wrap, if set, puts a handler in front of admission and the routes. It receives this configuration.
 	Wrap func(*Config, http.Handler) http.Handler
 }
@@ -123,7 +125,7 @@ func NewHandler(cfg Config) http.Handler {
 		Services: cfg.Services, Admission: cfg.Admission,
 	})
 	reader := blocking.NewReader(node, guard, backend)
-	others := prepared.NewOthers(cfg.Datacenters)
+	others := prepared.NewOthers(node.Datacenters)
 	var held cataloghttp.Views
 	if cfg.Views != nil {
 		held = reader.Views(cfg.Views)
@@ -167,11 +169,15 @@ func newNode(cfg *Config) *request.Node {
 		Log:         cfg.Logger,
 		Datacenter:  strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")),
 		Datacenters: cfg.Datacenters,
+		WAN:         cfg.WAN,
 		Relays:      cfg.Relay != nil,
 		Times:       cfg.Times.WithDefaults(),
 		Stopping:    cfg.Stopping,
 		Budget:      cfg.Admission.Ledger(),
 		Usage:       cfg.Usage,
+	}
+	if node.Datacenters == nil {
+		node.Datacenters = func() map[string]request.RemoteDatacenter { return nil }
 	}
 	if node.Log == nil {
 		node.Log = hclog.NewNullLogger()

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
@@ -27,13 +28,13 @@ type localNames struct {
 	replica     feature.Replica
 	closed      func() error
 	access      httpapi.Access
-	datacenters map[string]httpapi.Elsewhere
+	datacenters request.Datacenters
 	others      *prepared.Others
 }
 
 // LocalNames returns a source for DNS that reads the replica of the default partition. Queries fail while closed
 // returns an error.
-func (f *Frontend) LocalNames(r feature.Replica, closed func() error, access httpapi.Access, datacenters map[string]httpapi.Elsewhere) dnsserver.Source {
+func (f *Frontend) LocalNames(r feature.Replica, closed func() error, access httpapi.Access, datacenters request.Datacenters) dnsserver.Source {
 	return &localNames{f, r, closed, access, datacenters, prepared.NewOthers(datacenters)}
 }
 
@@ -44,7 +45,7 @@ func (s *localNames) Catalog(ctx context.Context, datacenter string, fresh dnsse
 	}
 	token := s.f.opts.Restrictions.ACL.Token(acl.TokenDNS)
 	if datacenter != "" {
-		there, ok := s.datacenters[datacenter]
+		there, ok := s.datacenters()[datacenter]
 		if !ok {
 			return nil, dnsserver.ErrNoDatacenter
 		}

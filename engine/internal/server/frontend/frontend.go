@@ -33,6 +33,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/usage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/wan"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/balancer"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
@@ -60,7 +61,8 @@ type Options struct {
 	// DNSAddress is empty if the node serves no DNS.
 	DNSAddress, Domain string
 	DNS                dnsserver.Options
-	Gossip             *Gossip // nil without gossip
+	Gossip             *Gossip     // nil without gossip
+	WAN                *wan.Config // nil without a WAN port
 
 	LoadBalancer LoadBalancer
 
@@ -100,6 +102,7 @@ type Frontend struct {
 	cache   *memo.Cache
 	usage   *usage.Meter
 	support *diagnostics.Service
+	wan     *wan.Pool // nil without a WAN port
 	gossip  atomic.Pointer[gossip.Pool]
 	names   atomic.Pointer[dnsserver.Source]
 	// explainer is nil until StartDNS, which may follow the first request.
@@ -134,6 +137,7 @@ func New(o Options) *Frontend {
 		opts: o, log: o.Logger, done: make(chan struct{}), cache: newCache(telemetry.Process()),
 		admit: admission.NewController(o.Limits, o.RetryWindow, o.Logger),
 	}
+	f.wan = f.newWAN()
 	f.usage = usage.New(f.Budget())
 	f.conns = newConnTable(f.admit, o.Limits, files.spare)
 	f.mux = peernet.NewMux(peernet.Options{
@@ -229,6 +233,9 @@ func (f *Frontend) Every(interval time.Duration, fn func(now time.Time)) {
 func (f *Frontend) Problems(now time.Time) (found []api.Problem) {
 	found = append(found, f.opts.ConfigProblems...)
 	found = append(found, f.unopened.problems()...)
+	if f.wan != nil {
+		found = append(found, f.wan.Problems()...)
+	}
 	if f.opts.HostProblems != nil {
 		found = append(found, f.opts.HostProblems()...)
 	}

@@ -118,12 +118,20 @@ func (f *Frontend) listenAPI(cfg wiring.Config) error {
 
 // accept adds the layers of the HTTP API to a listener.
 func (f *Frontend) accept(ln net.Listener, secured bool) net.Listener {
-	ln = portlimit.Watch(ln, f.Budget())
 	if !secured {
+		return f.acceptWith(ln, nil)
+	}
+	return f.acceptWith(ln, f.httpsConfig())
+}
+
+// acceptWith is accept for any configuration of TLS, or for none.
+func (f *Frontend) acceptWith(ln net.Listener, secured *tls.Config) net.Listener {
+	ln = portlimit.Watch(ln, f.Budget())
+	if secured == nil {
 		return f.sockets.Listen(ln)
 	}
 	ln = tlsgate.Listen(ln, tlsgate.Options{Gate: f.admit.Gate(), Ledger: f.Budget(), Timeout: handshakeWait})
-	return tls.NewListener(f.sockets.Listen(ln), f.httpsConfig())
+	return tls.NewListener(f.sockets.Listen(ln), secured)
 }
 
 func (o *Options) listen(address string) (net.Listener, error) {

@@ -31,7 +31,8 @@ const (
 
 // Others queries the clusters of other datacenters. It is safe for concurrent use.
 type Others struct {
-	transports map[string]http.RoundTripper
+	known     func() []string // sorted
+	transport func(name string) (http.RoundTripper, bool)
 
 	measuring chan struct{} // held during a measurement; depth 1; never closed
 	mu        struct {
@@ -45,19 +46,21 @@ type Others struct {
 // Unknown is the distance of an unresponsive datacenter.
 const Unknown = time.Duration(math.MaxInt64)
 
-// NewOthers takes a transport for each datacenter, keyed by lowercase name.
-func NewOthers[T http.RoundTripper](there map[string]T) *Others {
-	o := &Others{transports: map[string]http.RoundTripper{}, measuring: make(chan struct{}, 1)}
+// NewOthers takes a function that returns the current transport for each datacenter, keyed by lowercase name.
+func NewOthers[T http.RoundTripper](there func() map[string]T) *Others {
+	o := &Others{measuring: make(chan struct{}, 1)}
 	o.mu.silent = map[string]time.Time{}
-	for name, t := range there {
-		o.transports[name] = t
+	o.known = func() []string { return slices.Sorted(maps.Keys(there())) }
+	o.transport = func(name string) (http.RoundTripper, bool) {
+		t, ok := there()[name]
+		return t, ok
 	}
 	return o
 }
 
 // names returns the names of all datacenters, sorted alphabetically or by distance.
 func (o *Others) names(ctx context.Context, byDistance bool) []string {
-	names := slices.Sorted(maps.Keys(o.transports))
+	names := o.known()
 	if byDistance && len(names) > 1 {
 		far := o.Distances(ctx)
 		slices.SortStableFunc(names, func(a, b string) int { return cmp.Compare(far[a], far[b]) })
@@ -91,7 +94,7 @@ func (o *Others) Distances(ctx context.Context) map[string]time.Duration {
 	var mu sync.Mutex // guards next
 	next := map[string]time.Duration{}
 	var wg sync.WaitGroup
-	for name := range o.transports {
+	for _, name := range o.known() {
 		wg.Go(func() {
 			d := o.measure(ctx, name)
 			mu.Lock()
@@ -112,7 +115,8 @@ func (o *Others) Distances(ctx context.Context) map[string]time.Duration {
 func (o *Others) measured() (far map[string]time.Duration, fresh bool) {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	return o.mu.far, o.mu.far != nil && time.Since(o.mu.at) < measureEvery
+	complete := o.mu.far != nil && slices.Equal(slices.Sorted(maps.Keys(o.mu.far)), o.known())
+	return o.mu.far, complete && time.Since(o.mu.at) < measureEvery
 }
 
 // unresponsiveLast moves recently unresponsive datacenters to the end, so that a query need not wait for them again.
@@ -176,8 +180,12 @@ func (o *Others) instances(ctx context.Context, name, service string, a *Request
 }
 
 func (o *Others) get(ctx context.Context, name, path, query string, h http.Header, into any) error {
+	transport, ok := o.transport(name)
+	if !ok {
+		return fmt.Errorf("datacenter %s is no longer known", name)
+	}
 	u := url.URL{Scheme: "http", Host: "cluster", Path: path, RawQuery: query} // the transport chooses the address
-	if err := (jsonclient.Client{Transport: o.transports[name], Header: h, MaxBytes: maxResponseBytes}).Read(ctx, u.String(), into); err != nil {
+	if err := (jsonclient.Client{Transport: transport, Header: h, MaxBytes: maxResponseBytes}).Read(ctx, u.String(), into); err != nil {
 		return fmt.Errorf("datacenter %s: %w", name, err)
 	}
 	return nil

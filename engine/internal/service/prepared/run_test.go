@@ -103,7 +103,7 @@ func TestRun(t *testing.T) {
 		{Request{Name: "none"}, result{Failed: ErrNotFound.Error()}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			run := Runner{Datacenter: "dc1", Coordinates: func() proximity.Map { return nil }, Others: NewOthers(map[string]*datacenter{
+			run := Runner{Datacenter: "dc1", Coordinates: func() proximity.Map { return nil }, Others: fixedOthers(map[string]*datacenter{
 				"far": {far: 90 * time.Millisecond, service: "far-off"}, "close": {far: 10 * time.Millisecond, service: "close"}, "silent": {},
 			})}
 			tc.ask.Header, tc.ask.Query = http.Header{"X-Consul-Token": {"secret"}}, "stale"
@@ -149,7 +149,7 @@ func TestRun(t *testing.T) {
 // Concurrent callers share one measurement, and a canceled caller does not start another.
 func TestDistances(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		o := NewOthers(map[string]*datacenter{"far": {far: 90 * time.Millisecond}, "silent": {}})
+		o := fixedOthers(map[string]*datacenter{"far": {far: 90 * time.Millisecond}, "silent": {}})
 		begun := time.Now()
 		done := make(chan map[string]time.Duration) // one result per caller
 		for range 3 {
@@ -188,4 +188,20 @@ func BenchmarkRun(b *testing.B) {
 			}
 		})
 	}
+}
+
+func fixedOthers(all map[string]*datacenter) *Others {
+	return NewOthers(func() map[string]*datacenter { return all })
+}
+
+func TestNewDatacenterIsMeasured(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		all := map[string]*datacenter{}
+		o := fixedOthers(all)
+		o.Distances(t.Context())
+		all["far"] = &datacenter{far: 90 * time.Millisecond}
+		if got := o.Distances(t.Context()); got["far"] != 90*time.Millisecond {
+			t.Errorf("the distances are %v", got)
+		}
+	})
 }

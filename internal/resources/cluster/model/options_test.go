@@ -49,6 +49,12 @@ var notDeclared = map[string]string{
 	"stores.id":        "the agent generates and records it",
 	"convert_log":      "an apply converts a log when raft_logstore.backend changes",
 
+	"retry_join_wan":     "only consul agent has a WAN port; other_datacenters connects managed clusters",
+	"start_join_wan":     "as retry_join_wan",
+	"advertise_addr_wan": "as retry_join_wan",
+	"serf_wan":           "as retry_join_wan",
+	"ports.serf_wan":     "as retry_join_wan",
+
 	"ports.serf_lan":                      "nodes are given the server port",
 	"telemetry.dogstatsd_addr":            "it exists for Consul's configuration files; Datadog's agent also accepts statsd_address",
 	"telemetry.dogstatsd_tags":            "as telemetry.dogstatsd_addr",

@@ -1,0 +1,41 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package daemon
+
+import (
+	"net"
+	"strconv"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/autojoin"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+)
+
+// joinWAN gives a server with retry_join_wan its WAN port, or else a problem. certs is nil without TLS.
+func joinWAN(c *config.Config, cfg *node.Config, certs *pki.Certs) {
+	w := c.WAN
+	if w == nil {
+		return
+	}
+	if certs != nil && !certs.Current().NamesDatacenter() {
+		p := api.Problem{
+			Kind: string(health.Other), What: "retry_join_wan has no effect", Why: "certificates of a cluster's own CA are not valid in other datacenters",
+			Next: "Replace the key with other_datacenters, or use one external CA for all datacenters",
+		}
+		cfg.Logger.Warn(p.What, "why", p.Why, "next", p.Next)
+		cfg.ConfigProblems = append(cfg.ConfigProblems, p)
+		return
+	}
+	port := strconv.Itoa(w.Port)
+	cfg.WAN = &node.WAN{
+		Address: net.JoinHostPort(w.Host, port), Advertise: net.JoinHostPort(w.Advertise, port),
+		Lookup: autojoin.NewFinder(w.Join, w.Port).Addresses, Key: c.Gossip.Key,
+	}
+	if certs != nil {
+		cfg.WAN.Security = certs
+	}
+}
