@@ -23,7 +23,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/remotedc"
@@ -145,8 +144,6 @@ type Config struct {
 	Definitions Definitions
 	// ScriptChecks enables script checks.
 	ScriptChecks ScriptChecks
-	// DogStatsD also receives the metrics, if it has an address.
-	DogStatsD telemetry.DogStatsD
 	// ConfigProblems are reported unchanged in /_status/stores.
 	ConfigProblems []api.Problem
 	// HostProblems returns further problems for /_status/stores. It must not block, and may be nil.

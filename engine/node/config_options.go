@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"crypto/tls"
 	"net/http"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
@@ -35,7 +36,11 @@ func (c *Config) metricNames() telemetry.Names {
 }
 
 func (c *Config) metricReceivers() telemetry.Receivers {
-	return telemetry.Receivers{StatsD: c.Options.Telemetry.StatsdAddress, Statsite: c.Options.Telemetry.StatsiteAddress, DogStatsD: c.DogStatsD}
+	t := &c.Options.Telemetry
+	return telemetry.Receivers{
+		StatsD: t.StatsdAddress, Statsite: t.StatsiteAddress,
+		DogStatsD: telemetry.DogStatsD{Address: t.DogstatsdAddr, Tags: strings.Join(t.DogstatsdTags, ",")},
+	}
 }
 
 // checkTLS returns the source of the certificates for health checks, or nil if they do not use the node's.

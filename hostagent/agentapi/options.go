@@ -110,6 +110,8 @@ type Telemetry struct {
 	DisableHostname *bool    `json:"disable_hostname,omitempty" tfsdk:"disable_hostname" since:"4" default:"false" doc:"Omit the host name from the runtime gauges of the JSON format, and from the gauges for StatsD."`
 	StatsdAddress   string   `json:"statsd_address,omitempty" tfsdk:"statsd_address" since:"5" is:"receiver" doc:"'host:port' of a StatsD server, to which every node sends its metrics over UDP."`
 	StatsiteAddress string   `json:"statsite_address,omitempty" tfsdk:"statsite_address" since:"5" is:"receiver" doc:"'host:port' of a statsite server, which receives the same over TCP."`
+	DogstatsdAddr   string   `json:"dogstatsd_addr,omitempty" tfsdk:"dogstatsd_addr" since:"6" is:"datagrams" doc:"'host:port' or 'unix://PATH' of a DogStatsD server, which receives the metrics with their labels as tags."`
+	DogstatsdTags   []string `json:"dogstatsd_tags,omitempty" tfsdk:"dogstatsd_tags" since:"6" is:"tag" doc:"Tags that are added to every metric for DogStatsD, such as 'env:prod'."`
 }
 
 // Performance is Consul's performance block.

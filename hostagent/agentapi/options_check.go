@@ -56,6 +56,10 @@ var formats = map[string]format{
 	"hostport": {isHostPort, "host:port", "Use a host and a port, such as 10.1.0.1:8501."},
 	"receiver": {isReceiver, "host:port", "Use a host and a port, such as 127.0.0.1:8125."},
 	"path":     {cleanPath, "a clean absolute path", "Start it with /, and omit . and .. elements."},
+	"datagrams": {func(v string) bool { return isReceiver(v) || strings.HasPrefix(v, "unix:///") },
+		"host:port or a socket", "Use a value such as 127.0.0.1:8125 or unix:///var/run/datadog/dsd.socket."},
+	"tag": {func(v string) bool { return v != "" && !strings.ContainsAny(v, "|\r\n") },
+		"a tag", "Use a value such as env:prod, without a vertical bar or a line break."},
 }
 
 func isLoopback(host string) bool {

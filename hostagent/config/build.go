@@ -65,7 +65,6 @@ func (f *File) newConfig() *Config {
 		LogConfigFile:       f.LogConfigFile,
 		Definitions:         f.Definitions,
 		NodeMeta:            f.NodeMeta,
-		DogStatsD:           f.DogStatsD,
 		PIDFile:             f.PIDFile,
 		Defaults:            f.Defaults,
 		ScriptChecks:        f.EnableScriptChecks,

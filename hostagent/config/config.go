@@ -57,8 +57,6 @@ type Config struct {
 	// Unenforced are the security keys that the engine cannot enforce. They are accepted only if the engine listens on
 	// loopback alone.
 	Unenforced []Unenforced
-	// DogStatsD is zero unless metrics are sent there.
-	DogStatsD DogStatsD `json:",omitzero"`
 	// WAN is nil unless the server looks for other datacenters.
 	WAN *WAN `json:",omitempty"`
 	// Unfederated has what prevents that, and the result of Source.Unfederated if the caller adds it.

@@ -34,7 +34,6 @@ type File struct {
 	AltDomain string             `json:"alt_domain,omitempty"`
 	Recursors []string           `json:"recursors,omitempty"`
 	DNSConfig agentapi.DNSConfig `json:"dns_config,omitzero"`
-	DogStatsD DogStatsD          `json:"telemetry,omitzero"`
 	// AcceptExposure is that of the Input.
 	AcceptExposure bool `json:"-"`
 	// AllowPlaintext allows listeners without TLS on addresses other than loopback.
@@ -284,10 +283,4 @@ func FailoverString(f agentapi.WALFailover, side *agentapi.SideDisk) string {
 		words = append(words, "prev_path="+p)
 	}
 	return strings.Join(words, ",")
-}
-
-// DogStatsD holds the keys of the telemetry block that are not in agentapi.Options.
-type DogStatsD struct {
-	Address string   `json:"dogstatsd_addr,omitempty"`
-	Tags    []string `json:"dogstatsd_tags,omitempty"`
 }

@@ -25,6 +25,7 @@ func TestWhatConsulAccepts(t *testing.T) {
 		{`dns_config { service_ttl { a = "-1s" b = "1s" } }`, `dns_config { service_ttl { b = "1s" } }`, "service_ttl"},
 		{`recursors = ["dns_1", "127.0.0.2"]`, `recursors = ["127.0.0.2"]`, "dns_1"},
 		{`alt_domain = ".example"`, nothing, "alt_domain"},
+		{`telemetry { dogstatsd_addr = "host" }`, nothing, "dogstatsd_addr"},
 		{`telemetry { statsd_address = "host" }`, nothing, "statsd_address"},
 		{`log_file = "f" log_json = true log_rotate_duration = "0s"`, nothing, "log_rotate_duration"},
 		{`log_level = "WARNING" raft_logstore { backend = "default" }`, nothing, ""},
@@ -79,6 +80,7 @@ func TestWrongTypesOfOutputsAreIgnored(t *testing.T) {
 		"log_rotate_duration":        `log_rotate_duration = ["1h"]`,
 		"log_rotate_max_files":       `log_rotate_max_files = "all"`,
 		"telemetry.statsd_address":   `telemetry { statsd_address = ["a:1"] }`,
+		"telemetry.dogstatsd_addr":   `telemetry { dogstatsd_addr = ["a:1"] }`,
 		"telemetry.statsite_address": `telemetry { statsite_address = ["a:1"] }`,
 	} {
 		o := outcomeOf(Input{Fragments: []string{`data_dir = "/d" node_name = "a"`, text}})

@@ -193,6 +193,12 @@ func (c *Config) omitInvalidOptions() {
 	if invalid(agentapi.Options{Telemetry: agentapi.Telemetry{StatsiteAddress: t.StatsiteAddress}}) {
 		t.StatsiteAddress = ""
 	}
+	if invalid(agentapi.Options{Telemetry: agentapi.Telemetry{DogstatsdAddr: t.DogstatsdAddr}}) {
+		t.DogstatsdAddr = ""
+	}
+	t.DogstatsdTags = slices.DeleteFunc(slices.Clone(t.DogstatsdTags), func(tag string) bool {
+		return invalid(agentapi.Options{Telemetry: agentapi.Telemetry{DogstatsdTags: []string{tag}}})
+	})
 	t.PrefixFilter = slices.DeleteFunc(slices.Clone(t.PrefixFilter), func(rule string) bool {
 		return invalid(agentapi.Options{Telemetry: agentapi.Telemetry{PrefixFilter: []string{rule}}})
 	})

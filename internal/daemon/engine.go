@@ -69,7 +69,7 @@ listed below, such as -ui and -syslog, are accepted without effect. Keys:
   http_config { block_endpoints, allow_write_http_from, use_cache }
   backup { destination = "file:///DIR"|"gs://BUCKET/PREFIX"|"s3://BUCKET/PREFIX", interval, retain_count,
     retain_age, credentials_file, recipients }   scheduled backups
-  log_level, log_config_file, telemetry { dogstatsd_addr, dogstatsd_tags }
+  log_level, log_config_file
   leave_on_terminate, skip_leave_on_interrupt, leave_on_interrupt, rejoin_after_leave   see below
   encrypt                            the gossip key
 

@@ -7,7 +7,6 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net/netip"
-	"strings"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -17,7 +16,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
@@ -48,7 +46,6 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 	n.LoadBalancer = node.LoadBalancer{Address: c.LoadBalancer.Address, HealthPort: c.LoadBalancer.HealthPort}
 	n.DisableHTTPFastPath = c.DisableHTTPFastPath
 	n.Locality, n.DNSAddress, n.Domain = c.Locality, c.DNSAddress, c.Domain
-	n.DogStatsD = telemetry.DogStatsD{Address: c.DogStatsD.Address, Tags: strings.Join(c.DogStatsD.Tags, ",")}
 	n.DNS = dnsOptions(c)
 	n.Listeners, n.Timing.SettleFor = listenersOf(c), c.Times.Stabilization
 	n.Timing.KeepDeadServers, n.ServersByNodeID = c.Times.KeepDeadServers, c.Defaults != config.HoldfastDefaults

@@ -66,7 +66,7 @@ var unwarned = map[string][]string{
 		"performance: http_fast_path raft_multiplier rpc_hold_timeout", "ports: http https server",
 		"provision: backoff pause_before retries then timeout", "raft_logstore: backend boltdb disable_log_cache verification wal",
 		"server: leave_on_terminate rejoin_after_leave skip_leave_on_interrupt", "shell: dir env", "soa: expire min_ttl refresh retry",
-		"ssh: port", "telemetry: disable_hostname filter_default metrics_prefix prefix_filter statsd_address statsite_address", "timeouts: create delete update",
+		"ssh: port", "telemetry: disable_hostname dogstatsd_addr dogstatsd_tags filter_default metrics_prefix prefix_filter statsd_address statsite_address", "timeouts: create delete update",
 		"verification: enabled interval", "wal: segment_size_mb", "wal_failover: mode",
 		"provider.gce: billing_project endpoint request_reason user_project_override",
 		"provider.ssh: boot_timeout jump proxy_command", "provider.jump: port",

@@ -454,6 +454,8 @@ variable "telemetry" {
     prefix_filter    = optional(list(string))
     statsd_address   = optional(string)
     statsite_address = optional(string)
+    dogstatsd_addr   = optional(string)
+    dogstatsd_tags   = optional(list(string))
   })
   default = null
 }

@@ -56,8 +56,6 @@ var notDeclared = map[string]string{
 	"ports.serf_wan":     "as retry_join_wan",
 
 	"ports.serf_lan":                      "nodes are given the server port",
-	"telemetry.dogstatsd_addr":            "it exists for Consul's configuration files; Datadog's agent also accepts statsd_address",
-	"telemetry.dogstatsd_tags":            "as telemetry.dogstatsd_addr",
 	"pid_file":                            "the agent supervises the engine",
 	"unix_sockets.mode":                   "addresses has no Unix sockets: the agent needs the plain HTTP API on loopback",
 	"unix_sockets.user":                   "as unix_sockets.mode",
