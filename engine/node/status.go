@@ -172,6 +172,7 @@ func (n *Node) measure(now time.Time) {
 	n.observe(now, &report)
 	if metrics := telemetry.Process(); metrics.FollowsConsul() {
 		n.measureAutopilot(metrics)
+		metrics.Gauge("rpc.queries_blocking").Set(float64(n.Waiting()))
 	}
 	for _, p := range n.partitions {
 		p.Log().Measure(p.Condition())

@@ -86,13 +86,19 @@ var catalogue = []Description{
 
 	// Only for a sink that follows Consul.
 	{"acl.ResolveToken", "sample", nil, "As consul: time for a server to resolve a token, in ms."},
+	{"agent.tls.cert.expiry", "gauge", nil, "As consul: seconds until the node's certificate or that of HTTPS expires, whichever is first."},
 	{"autopilot.failure_tolerance", "gauge", nil, "As consul: healthy voters that can fail without a loss of quorum. A follower knows only whether they respond."},
 	{"autopilot.healthy", "gauge", nil, "As consul: 1 while a leader exists and all servers are healthy. A follower knows only whether they respond."},
 	{"catalog.deregister", "sample", nil, "As consul: time for a server to apply a successful /v1/catalog/deregister, in ms."},
 	{"catalog.register", "sample", nil, "As consul: time for a server to apply a successful /v1/catalog/register, in ms."},
+	{"client.rpc", "counter", nil, "As consul: requests that a client node has for the servers. Reads from its views do not count."},
+	{"client.rpc.failed", "counter", nil, "As consul: those that no server responded to, or that got status 429, or 500 and above."},
 	{"dns.domain_query", "sample", []string{"node"}, "As consul: time to serve a DNS query for the cluster's domain, in ms."},
 	{"dns.ptr_query", "sample", []string{"node"}, "As consul: time to serve a reverse DNS query, in ms."},
 	{"kvs.apply", "sample", nil, "As consul: time for a server to apply a successful write of a key, in ms."},
+	{"rpc.cross-dc", "counter", []string{"datacenter"}, "As consul: HTTP requests that a server forwarded to another datacenter."},
+	{"rpc.queries_blocking", "gauge", nil, "As consul: blocking queries that are waiting on a server."},
+	{"rpc.request", "counter", nil, "As consul: API requests that a server received from other nodes of its cluster."},
 	{"server.isLeader", "gauge", nil, "As consul: 1 while this server leads the default partition."},
 	{"txn.apply", "sample", nil, "As consul: time for a server to apply a successful transaction that writes, in ms."},
 

@@ -38,6 +38,14 @@ func (t Timer) Stop() {
 	}
 }
 
+// ConsulCount adds n to a counter if the sink follows Consul. With 0, it only creates the counter, so that a rate includes
+// the first event.
+func (s *Sink) ConsulCount(name string, n float64, labels ...Label) {
+	if s.FollowsConsul() {
+		s.Counter(name, labels...).Add(n)
+	}
+}
+
 // A served is a series under one of its names.
 type served struct {
 	*Series

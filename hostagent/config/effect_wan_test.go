@@ -42,6 +42,7 @@ func observeWAN(l *lab) {
 	west.await(west.get("/v1/kv/k?raw"), "^200.*western")
 	client.await(client.get("/v1/catalog/datacenters"), `\["east","west"\]`)
 	client.await(client.get("/v1/health/service/db?dc=west&token=root"), `^200.*"Node":"w"`)
+	east.await(east.get("/v1/agent/metrics?format=prometheus&token=root"), `\nconsul_rpc_cross_dc\{datacenter="west"\} [1-9]`)
 	client.await(client.get(key), "^403")
 	east.await(east.get("/v1/agent/self?dc=west&token=root"), "^403.*not served to other datacenters")
 

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
 // viaEntry marks a forwarded request in the Via header (RFC 9110, 7.6.3). Client nodes relay that header, unlike the
@@ -63,6 +64,7 @@ func (g *Guard) Forward(w http.ResponseWriter, r *http.Request, there http.Handl
 	if err := authorize(r.Context()); err != nil {
 		return err
 	}
+	telemetry.Process().ConsulCount("rpc.cross-dc", 1, telemetry.Label{Name: "datacenter", Value: strings.ToLower(p.Datacenter)})
 	if action != "" { // the other datacenter's log has the result, but not the client's address
 		g.audit.write(hclog.Info, "administrative action", r, 0, []string{"action", action, "by", g.actor(r), "datacenter", p.Datacenter, "result", "forwarded"})
 	}

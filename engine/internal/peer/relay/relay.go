@@ -29,6 +29,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
 // writeTime is how long a client may take to read one piece of a response.
@@ -60,6 +61,8 @@ type Relay struct {
 	Number func(*http.Request) (done func(), ok bool)
 	// Observe, if set, sees the header of each response before the caller does.
 	Observe func(http.Header)
+	// Metrics, if set, counts the requests.
+	Metrics *telemetry.Sink
 	Logger  hclog.Logger
 
 	mu struct {

@@ -42,8 +42,20 @@ func WithUnserved(ctx context.Context, since time.Time) context.Context {
 	return context.WithValue(ctx, unservedKey{}, since)
 }
 
-// send tries one server after another until one serves the request or the window closes.
+// send is tryServers with the metrics of a client node.
 func (r *Relay) send(ctx context.Context, req *request) (*http.Response, error) {
+	r.Metrics.ConsulCount("client.rpc", 1)
+	r.Metrics.ConsulCount("client.rpc.failed", 0)
+	resp, err := r.tryServers(ctx, req)
+	failed := err != nil || resp.StatusCode >= http.StatusInternalServerError || resp.StatusCode == http.StatusTooManyRequests
+	if failed && !errors.Is(err, context.Canceled) {
+		r.Metrics.ConsulCount("client.rpc.failed", 1)
+	}
+	return resp, err
+}
+
+// tryServers tries one server after another until one serves the request or the window closes.
+func (r *Relay) tryServers(ctx context.Context, req *request) (*http.Response, error) {
 	defer req.release()
 	req.started = time.Now()
 	if since, ok := ctx.Value(unservedKey{}).(time.Time); ok && req.blocking {

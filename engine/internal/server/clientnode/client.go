@@ -35,6 +35,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -120,7 +121,7 @@ func (c *Client) start() error {
 	transport := relay.NewTransport(c.ctx, c.dial)
 	c.relay = &relay.Relay{
 		Context: c.ctx, Servers: c.servers.List, Window: c.cfg.RetryWindow, Number: c.number, Observe: c.access.observe, Logger: c.log.Named("relay"),
-		Traits: httpapi.Traits, Conns: transport,
+		Traits: httpapi.Traits, Conns: transport, Metrics: telemetry.Process(),
 	}
 	c.relay.Transport = &lineageTransport{Transport: transport, log: c.log, recovered: c.relay.Recheck}
 	c.servers.Relay, c.access.relay = c.relay, c.relay

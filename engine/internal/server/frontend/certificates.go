@@ -97,8 +97,24 @@ type reminders map[string]time.Time
 // remindEvery is how often a message is repeated.
 const remindEvery = 24 * time.Hour
 
+// measureExpiry sets the gauge of Consul's alert on a node's certificate.
+func (f *Frontend) measureExpiry(metrics *telemetry.Sink, now time.Time) {
+	var left []time.Duration
+	for _, c := range f.certificates() {
+		if c.name != "ca" {
+			left = append(left, c.cert.NotAfter.Sub(now))
+		}
+	}
+	if len(left) > 0 {
+		metrics.Gauge("agent.tls.cert.expiry").Set(slices.Min(left).Seconds())
+	}
+}
+
 // checkCertificates logs expiring certificates and updates their metrics.
 func (f *Frontend) checkCertificates(logged reminders, now time.Time) {
+	if metrics := telemetry.Process(); metrics.FollowsConsul() {
+		f.measureExpiry(metrics, now)
+	}
 	if f.opts.Security != nil {
 		for name, at := range f.opts.Security.Expirations() { // as Unix time
 			telemetry.Process().Gauge("security.certificate.expiration." + name).Set(float64(at.Unix()))

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/publisher"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
 // Client nodes relay requests of the HTTP API over the server port, where they have authenticated as nodes.
@@ -54,6 +55,7 @@ func (f *Frontend) ServeRelayed(cfg wiring.Config, views *publisher.Publisher, l
 	api := s.Handler
 	s.ConnContext = peernet.ConnContext
 	f.conns.attach(s, true)
+	telemetry.Process().ConsulCount("rpc.request", 0)
 	relayed := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, _ := json.Marshal(lineageOf()) // strings only
 		w.Header().Set(LineageHeader, string(id))
@@ -61,6 +63,7 @@ func (f *Frontend) ServeRelayed(cfg wiring.Config, views *publisher.Publisher, l
 			f.serveViews(w, r, views)
 			return
 		}
+		telemetry.Process().ConsulCount("rpc.request", 1)
 		origin := &httpapi.Origin{Node: peernet.Caller(r.Context()), Own: r.Header.Get(OwnHeader) != "", Write: parseWriteNumber(r.Header.Get(WriteHeader))}
 		if origin.Own {
 			w.Header().Set(EnforcementHeader, string(enforcement()))
