@@ -107,17 +107,17 @@ func flagError(flags *flag.FlagSet, err error) error {
 
 // unknownCommandMessage returns the error message for an unknown subcommand, with the closest match as a suggestion. The
 // parameter above is the name of the parent command.
-func unknownCommandMessage(name, above string, all Set) string {
+func unknownCommandMessage(program, name, above string, all Set) string {
 	if strings.HasPrefix(name, "-") {
-		return fmt.Sprintf("Error: `holdfast %s` has no option %s: options must follow the subcommand\n", above, name)
+		return fmt.Sprintf("Error: `%s %s` has no option %s: options must follow the subcommand\n", program, above, name)
 	}
-	text := fmt.Sprintf("Error: unknown command `%s`", strings.TrimSpace("holdfast "+above)+" "+name)
+	text := fmt.Sprintf("Error: unknown command `%s`", strings.TrimSpace(program+" "+above)+" "+name)
 	var words []string
 	for _, n := range subcommands(above, all) {
 		words = append(words, lastWord(n))
 	}
 	if meant := nearest.Of(name, words); meant != "" {
-		text += fmt.Sprintf(": did you mean `%s %s`?", strings.TrimSpace("holdfast "+above), meant)
+		text += fmt.Sprintf(": did you mean `%s %s`?", strings.TrimSpace(program+" "+above), meant)
 	}
 	return text + "\n"
 }

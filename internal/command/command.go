@@ -78,13 +78,13 @@ func (env *Env) run(ctx context.Context, args []string) int {
 		fmt.Fprintln(env.Stdout, versionLine(env.Version))
 		return ExitOK
 	case asked.help && asked.name == "":
-		fmt.Fprintln(env.Stdout, overview(all))
+		fmt.Fprintln(env.Stdout, overview(env, all))
 		return ExitOK
 	case !known:
 		if asked.name != "" {
-			fmt.Fprintln(env.Stderr, unknownCommandMessage(asked.name, "", all))
+			fmt.Fprintln(env.Stderr, unknownCommandMessage(env.program(), asked.name, "", all))
 		}
-		fmt.Fprintln(env.Stderr, overview(all))
+		fmt.Fprintln(env.Stderr, overview(env, all))
 		if env.Profile.Has(profile.ConsulExitCodes) {
 			return exitUnknownCommand
 		}
@@ -100,7 +100,7 @@ func (env *Env) run(ctx context.Context, args []string) int {
 		return ExitFailed
 	case c.Define == nil:
 		if len(asked.args) > 0 {
-			fmt.Fprintln(env.Stderr, unknownCommandMessage(asked.args[0], asked.name, all))
+			fmt.Fprintln(env.Stderr, unknownCommandMessage(env.program(), asked.args[0], asked.name, all))
 		}
 		fmt.Fprintln(env.Stderr, helpOf(env, asked.name, all))
 		return ExitFailed

@@ -10,6 +10,7 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -44,6 +45,44 @@ func (env *Env) useConsulVariables() {
 		}
 		return cmp.Or(address, own(name))
 	}
+}
+
+// program returns the name that messages use for the program.
+func (env *Env) program() string {
+	if env.Profile.Has(profile.ConsulHints) {
+		return profile.ConsulName
+	}
+	return "holdfast"
+}
+
+// mentionRE matches the program's name and the next word, unless the name is the end of a path or of another name.
+var mentionRE = regexp.MustCompile("(^|[\\s`(])holdfast ([a-z-]+)")
+
+// Hint returns advice in which commands start with the program's name in the profile.
+func (env *Env) Hint(text string) string {
+	if !env.Profile.Has(profile.ConsulHints) {
+		return text
+	}
+	return mentionRE.ReplaceAllStringFunc(text, func(mention string) string {
+		name := lastWord(mention)
+		// The host agent has no command in this profile, and texts name engine to contrast it with consul agent.
+		if _, exists := env.commands[name]; !exists || name == "agent" || name == "engine" {
+			return mention
+		}
+		return strings.Replace(mention, "holdfast", env.program(), 1)
+	})
+}
+
+// hintWithVariables is Hint for a text that quotes no data. It also uses the profile's environment variables.
+func (env *Env) hintWithVariables(text string) string {
+	if !env.Profile.Has(profile.ConsulHints) {
+		return text
+	}
+	names := []string{"HOLDFAST_HTTP_ADDR", "CONSUL_HTTP_ADDR", "HOLDFAST_HTTP_TOKEN", "CONSUL_HTTP_TOKEN"}
+	for own, theirs := range consulVariables {
+		names = append(names, own, theirs)
+	}
+	return strings.NewReplacer(names...).Replace(env.Hint(text))
 }
 
 // consulToken holds the flags for the ACL token of requests. Every user of the machine can read a command line, so

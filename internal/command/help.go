@@ -12,8 +12,8 @@ import (
 )
 
 // overview returns the top-level help.
-func overview(all Set) string {
-	return "Usage: holdfast [--version] [--help] <command> [<args>]\n\nAvailable commands are:" + list(subcommands("", all), all) + "\n"
+func overview(env *Env, all Set) string {
+	return "Usage: " + env.program() + " [--version] [--help] <command> [<args>]\n\nAvailable commands are:" + list(subcommands("", all), all) + "\n"
 }
 
 // helpOf returns the help of a command, followed by the list of its subcommands.
@@ -22,15 +22,15 @@ func helpOf(env *Env, name string, all Set) string {
 	if names := subcommands(name, all); len(names) > 0 {
 		text += "\n\nSubcommands:" + list(names, all)
 	}
-	return text
+	return env.hintWithVariables(text)
 }
 
 // describe returns the command's usage, help text and options, without its subcommands.
 func (c Command) describe(env *Env, name string) string {
 	if c.Define == nil {
-		return fmt.Sprintf("Usage: holdfast %s <subcommand> [options]\n\n%s", name, strings.TrimSpace(c.Help))
+		return fmt.Sprintf("Usage: %s %s <subcommand> [options]\n\n%s", env.program(), name, strings.TrimSpace(c.Help))
 	}
-	text := fmt.Sprintf("%s\n\n%s\n", strings.TrimRight("Usage: holdfast "+name+" "+c.Usage, " "), strings.TrimSpace(c.Help))
+	text := fmt.Sprintf("%s\n\n%s\n", strings.TrimRight("Usage: "+env.program()+" "+name+" "+c.Usage, " "), strings.TrimSpace(c.Help))
 	var options strings.Builder
 	flags := c.flags(env, name)
 	flags.SetOutput(&options)

@@ -63,7 +63,8 @@ func (env *Env) report(name string, err error) int {
 		return ExitOK
 	}
 	if isUsage(err) {
-		env.PrintError(problem.Error{Why: fmt.Sprintf("holdfast %s: %v", name, err), Next: "See `holdfast " + name + " -help`."})
+		line := env.program() + " " + name
+		env.PrintError(problem.Error{Why: fmt.Sprintf("%s: %v", line, err), Next: "See `" + line + " -help`."})
 		if env.Profile.Has(profile.ConsulExitCodes) {
 			return ExitFailed
 		}
@@ -85,6 +86,8 @@ func (env *Env) report(name string, err error) int {
 
 // PrintError writes p to standard error.
 func (env *Env) PrintError(p problem.Error) {
+	p.Why = env.Hint(p.Why)
+	p.Next = env.hintWithVariables(p.Next)
 	fmt.Fprint(env.Stderr, printable.Text(problem.Text("Error", p)))
 }
 

@@ -173,7 +173,7 @@ func createCA(env *command.Env, d pki.Dir, f *certFiles, cluster string) error {
 	}
 	fmt.Fprintf(env.Stdout, "%s: the CA of cluster %s, valid until %s\n", d.CA(), cluster, date(ca.Cert.NotAfter))
 	if len(trusted) > 0 {
-		fmt.Fprintf(env.Stderr, "Distribute %s to every node and client, reissue their certificates, and then run holdfast cert retire-ca.\n", d.CA())
+		fmt.Fprintf(env.Stderr, env.Hint("Distribute %s to every node and client, reissue their certificates, and then run holdfast cert retire-ca.\n"), d.CA())
 	}
 	return nil
 }
@@ -383,7 +383,7 @@ run holdfast cert create-node --csr there, and copy node.crt and ca.crt back.
 			if err := pki.WriteRequest(d.Request(), der); err != nil {
 				return err
 			}
-			fmt.Fprintf(env.Stdout, "%s: sign it on a host that has the CA key, with holdfast cert create-node --csr\n", d.Request())
+			fmt.Fprintf(env.Stdout, env.Hint("%s: sign it on a host that has the CA key, with holdfast cert create-node --csr\n"), d.Request())
 			return nil
 		})
 	},

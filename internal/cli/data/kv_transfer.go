@@ -26,7 +26,7 @@ var kvExportCommand = command.Command{
 	Synopsis: "Export keys as JSON",
 	Usage:    "[options] [PREFIX]",
 	Help: `Prints all keys, or those with a prefix, as consul kv export does: a list with key, flags, and value in
-base64. holdfast kv import and Consul read it. To save a whole cluster, use holdfast snapshot save.
+base64. Holdfast and Consul can import it. To save a whole cluster, use holdfast snapshot save.
 
   $ holdfast kv export config/ > config.json`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
@@ -79,7 +79,7 @@ func checkExportable(ctx context.Context, c *api.Client, key string, read api.Re
 var kvImportCommand = command.Command{
 	Synopsis: "Import keys from the output of kv export",
 	Usage:    "[options] @FILE | - | JSON",
-	Help: `Imports the JSON from holdfast kv export or consul kv export. Existing keys with the same names are
+	Help: `Imports the JSON from kv export of Holdfast or of Consul. Existing keys with the same names are
 overwritten; other keys are kept. To migrate a whole Consul cluster, use holdfast import, which does
 not overwrite keys.
 

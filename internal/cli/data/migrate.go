@@ -238,7 +238,7 @@ func (o *migrateOptions) runAbort(ctx context.Context, target migrate.Target, in
 		return err
 	}
 	if done.Keys > 0 {
-		fmt.Fprintln(o.Env.Stderr, "If the history of keys is enabled, it keeps the deleted values. To erase them, run holdfast kv purge-history -recurse PREFIX.")
+		fmt.Fprintln(o.Env.Stderr, o.Env.Hint("If the history of keys is enabled, it keeps the deleted values. To erase them, run holdfast kv purge-history -recurse PREFIX."))
 	}
 	if o.json {
 		return command.PrintJSON(o.Env.Stdout, done)

@@ -88,7 +88,7 @@ func (r *reset) run(ctx context.Context, path string) error {
 		return command.Refuse(err.Error(), "If it is a mount point, attach a blank disk to the server, and apply the cluster or run `holdfast agent replace-store`.")
 	}
 	if _, err := os.Stat(r.dir); err != nil { // the node has no agent
-		fmt.Fprintln(r.Env.Stdout, "Start the engine as usual: it recreates the store. holdfast status shows when the server becomes a voter.")
+		fmt.Fprintln(r.Env.Stdout, r.Env.Hint("Start the engine as usual: it recreates the store. holdfast status shows when the server becomes a voter."))
 		return nil
 	}
 	made, err := agent.ReplaceStore(agent.Options{Dir: r.dir, Systemd: r.dir == units.DefaultDir, Logger: hclog.NewNullLogger()}, path)
@@ -103,7 +103,7 @@ func (r *reset) run(ctx context.Context, path string) error {
 	if _, err := agentapi.NewClient(socket).Start(ctx); err != nil { // an engine stopped for the reset would otherwise stay stopped
 		return &agentapi.Error{What: "the engine has not started yet", Why: err.Error(), Next: "Start it manually or with the next apply: all other steps are complete."}
 	}
-	fmt.Fprintln(r.Env.Stdout, "The agent starts the engine with it; holdfast status shows when the server becomes a voter.")
+	fmt.Fprintln(r.Env.Stdout, r.Env.Hint("The agent starts the engine with it; holdfast status shows when the server becomes a voter."))
 	return nil
 }
 

@@ -16,6 +16,7 @@ const (
 	ConsulVariables
 	ConsulFlags
 	ConsulVersion
+	ConsulHints
 	NoPrompts
 	WatchOnce
 	ConsulCommands
@@ -55,6 +56,7 @@ var Table = [traits]Row{
 		"Also Consul's, such as `-token`, `-format`, `-stale`, `-secret`, `-append-policy-name` and `kv import -prefix`",
 	},
 	ConsulVersion: {"The version", "Holdfast's", "The release of Consul whose API is implemented"},
+	ConsulHints:   {"Commands and variables in help and in errors", "`holdfast kv get`, `HOLDFAST_HTTP_ADDR`", "`consul kv get`, `CONSUL_HTTP_ADDR`"},
 	NoPrompts:     {"Deletions that Consul also has", "Prompt on a terminal", "Do not prompt, except to delete all keys"},
 	WatchOnce:     {"`watch` without a command", "Prints every change", "Prints once and exits"},
 	ConsulCommands: {
