@@ -44,6 +44,7 @@ func observeWAN(l *lab) {
 	client.await(client.get("/v1/health/service/db?dc=west&token=root"), `^200.*"Node":"w"`)
 	east.await(east.get("/v1/agent/metrics?format=prometheus&token=root"), `\nconsul_rpc_cross_dc\{datacenter="west"\} [1-9]`)
 	client.await(client.get(key), "^403")
+	client.await(client.ask("db.service.west.consul. A"), west.ip)
 	east.await(east.get("/v1/agent/self?dc=west&token=root"), "^403.*not served to other datacenters")
 
 	// West decides for itself, and without the default token of its own clients.
