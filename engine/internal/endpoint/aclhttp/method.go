@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
@@ -29,8 +30,16 @@ func (e *Endpoints) AuthMethods(w http.ResponseWriter, r *http.Request, p *reque
 	return request.WriteObjects(w, r, p, c.AllObjects(kv.ACL, acl.MethodPrefix), func(o *kv.Object) (api.ACLAuthMethod, bool) {
 		m, _ := acl.AuthMethod(c, strings.TrimPrefix(o.Name, acl.MethodPrefix))
 		m.Config = nil
-		return m, true
+		return e.shownMethod(m), true
 	})
+}
+
+// shownMethod returns an auth method as responses have it.
+func (e *Endpoints) shownMethod(m api.ACLAuthMethod) api.ACLAuthMethod {
+	if ttl, err := time.ParseDuration(m.MaxTokenTTL); err == nil && e.node.ConsulValues {
+		m.MaxTokenTTL = ttl.String()
+	}
+	return m
 }
 
 // AuthMethod creates, reads, updates and deletes an auth method. The state machine deletes its rules and tokens with it.
@@ -49,7 +58,7 @@ func (e *Endpoints) AuthMethod(w http.ResponseWriter, r *http.Request, p *reques
 		if e.guard.Check(r.Context(), acl.ACL, "", acl.Write) != nil {
 			login.Redact(&was)
 		}
-		return request.WriteJSON(w, was, p.Pretty)
+		return request.WriteJSON(w, e.shownMethod(was), p.Pretty)
 	}
 	var req struct {
 		api.ACLAuthMethod
@@ -89,7 +98,7 @@ func (e *Endpoints) AuthMethod(w http.ResponseWriter, r *http.Request, p *reques
 	}
 	o := e.written(r.Context(), acl.MethodPrefix+m.Name)
 	m.CreateIndex, m.ModifyIndex = o.CreateIndex, o.ModifyIndex
-	return request.WriteJSON(w, m, p.Pretty)
+	return request.WriteJSON(w, e.shownMethod(m), p.Pretty)
 }
 
 func (e *Endpoints) BindingRules(w http.ResponseWriter, r *http.Request, p *request.Params) error {

@@ -418,7 +418,8 @@ func firstToken(ctx context.Context, t *api.ACLToken, stored *kv.Object) error {
 
 // tokenRequest is a token as clients send it.
 type tokenRequest struct {
-	api.ACLToken
+	api.ACLExpandedToken // a client may send back the response to ?expanded
+
 	ExpirationTTL any   // "1h", or nanoseconds
 	Local         *bool // nil keeps the existing token's value
 	Rules         string

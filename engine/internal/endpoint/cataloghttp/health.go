@@ -110,13 +110,16 @@ func (e *Endpoints) HealthService(w http.ResponseWriter, r *http.Request, p *req
 			return request.BadRequest("Invalid value for ?passing")
 		}
 	}
-	l := &listing[api.ServiceEntry]{key: "health/service", decode: decodeInstance, passing: only}
+	l := &listing[api.ServiceEntry]{key: "health/service", decode: e.decodeInstance, passing: only}
 	return serveInstances(e, w, r, p, l)
 }
 
-func decodeInstance(rows *kv.Instance) api.ServiceEntry {
+func (e *Endpoints) decodeInstance(rows *kv.Instance) api.ServiceEntry {
 	entry := rows.Entry()
 	request.WithMeshFields(&entry.Service)
+	if e.node.ConsulValues && len(entry.Service.Meta) == 0 {
+		entry.Service.Meta = nil
+	}
 	if entry.Checks == nil {
 		entry.Checks = []api.HealthCheck{}
 	}

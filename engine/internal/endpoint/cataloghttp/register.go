@@ -29,6 +29,7 @@ type registration struct {
 
 	request.IgnoredTokens
 	CreateIndex, ModifyIndex uint64
+	Meta                     map[string]string // the name of NodeMeta in a node
 
 	warnings servicedef.Warnings // set by entries
 }
@@ -41,6 +42,9 @@ type registeredCheck struct {
 // entries returns the registration to store, and the partitions that its node, service and checks specify.
 func (reg *registration) entries() (out api.CatalogRegistration, partitions []string, err error) {
 	out, scopes := reg.CatalogRegistration, []request.Scope{reg.Scope}
+	if out.NodeMeta == nil {
+		out.NodeMeta = reg.Meta
+	}
 	if reg.Service != nil {
 		out.Service, scopes = &reg.Service.NodeService, append(scopes, reg.Service.Scope)
 		if reg.warnings, err = request.CompleteService(out.Service); err != nil {

@@ -95,7 +95,12 @@ func (e *Endpoints) Settings(w http.ResponseWriter, r *http.Request, p *request.
 	if err != nil {
 		return err
 	}
-	var change api.SettingsChange
+	var change struct {
+		api.SettingsChange
+		// A client may send back these fields of api.Settings.
+		Set   []string
+		Index uint64
+	}
 	if err := request.DecodeStrictly(body, &change); err != nil {
 		return request.BadRequest(`cannot parse the request body: %v: send {"settings": {"%s": "100ms"}}, with null for the default`,
 			err, kv.SettingUnhealthyOpThreshold)

@@ -32,6 +32,8 @@ type Node struct {
 	Datacenters Datacenters
 	// WAN means that the callers are servers of other datacenters.
 	WAN bool
+	// ConsulValues makes responses spell durations and empty metadata as Consul does, and not as earlier releases did.
+	ConsulValues bool
 	// Relays is true on a client node, which has no data and relays most requests to the servers.
 	Relays bool
 	// Lacks is what the backend cannot do. It is zero on a server.

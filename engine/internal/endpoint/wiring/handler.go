@@ -72,8 +72,8 @@ type Config struct {
 	Usage               *usage.Meter
 	Explainer           explainhttp.Explainer
 
-	// WAN is as in request.Node.
-	WAN bool
+	// WAN and ConsulValues are as in request.Node.
+	WAN, ConsulValues bool
 	// Wrap, if set, puts a handler in front of admission and the routes. It receives this configuration.
 	Wrap func(*Config, http.Handler) http.Handler
 }
@@ -162,19 +162,20 @@ func NewHandler(cfg Config) http.Handler {
 // newNode returns the description of the node that all endpoints share.
 func newNode(cfg *Config) *request.Node {
 	node := &request.Node{
-		Status:      cfg.Backend.methods,
-		Pool:        cfg.Backend.methods.Gossip,
-		Joins:       cfg.Backend.joiner != nil,
-		Lacks:       cfg.Backend.lacks,
-		Log:         cfg.Logger,
-		Datacenter:  strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")),
-		Datacenters: cfg.Datacenters,
-		WAN:         cfg.WAN,
-		Relays:      cfg.Relay != nil,
-		Times:       cfg.Times.WithDefaults(),
-		Stopping:    cfg.Stopping,
-		Budget:      cfg.Admission.Ledger(),
-		Usage:       cfg.Usage,
+		Status:       cfg.Backend.methods,
+		Pool:         cfg.Backend.methods.Gossip,
+		Joins:        cfg.Backend.joiner != nil,
+		Lacks:        cfg.Backend.lacks,
+		Log:          cfg.Logger,
+		Datacenter:   strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")),
+		Datacenters:  cfg.Datacenters,
+		WAN:          cfg.WAN,
+		ConsulValues: cfg.ConsulValues,
+		Relays:       cfg.Relay != nil,
+		Times:        cfg.Times.WithDefaults(),
+		Stopping:     cfg.Stopping,
+		Budget:       cfg.Admission.Ledger(),
+		Usage:        cfg.Usage,
 	}
 	if node.Datacenters == nil {
 		node.Datacenters = func() map[string]request.RemoteDatacenter { return nil }

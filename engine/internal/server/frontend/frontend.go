@@ -78,6 +78,7 @@ type Options struct {
 	Security   peernet.Security                           // nil without TLS
 
 	Restrictions   httpapi.Restrictions
+	ConsulValues   bool // as in request.Node
 	MetricNames    telemetry.Names
 	MetricsTo      telemetry.Receivers
 	ConfigProblems []api.Problem // for Problems

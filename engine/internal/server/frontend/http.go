@@ -88,6 +88,7 @@ func (f *Frontend) withCommon(cfg wiring.Config, anyHost bool) wiring.Config {
 	}
 	cfg.Admission, cfg.Drainer, cfg.Cache = f.admit, &f.balancer, f.cache
 	cfg.Usage = f.usage
+	cfg.ConsulValues = o.ConsulValues
 	cfg.Explainer = f
 	cfg.Diagnostics = f.support
 	return cfg
