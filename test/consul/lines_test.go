@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"reflect"
 	"regexp"
 	"slices"
 	"strings"
@@ -23,7 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
 
-var lineRounds = flag.Int("line-rounds", 5, "number of lines that TestDifferentialCommands generates from each pattern")
+var lineRounds = flag.Int("line-rounds", 7, "number of lines that TestDifferentialCommands generates from each pattern")
 
 const (
 	anyKey     = "{|/}{app|app/a|app/db/b|other}"
@@ -131,12 +132,15 @@ func (s *commandSide) run(t *testing.T, line string) (code int, stdout, stderr s
 	if m := printedIDRE.FindSubmatch(out); m != nil {
 		s.lastID = string(m[1])
 	}
-	stdout = volatileRE.ReplaceAllString(string(out), "${1}${2}*")
-	return cmd.ProcessState.ExitCode(), lineEndRE.ReplaceAllString(stdout, ""), messages.String()
+	return cmd.ProcessState.ExitCode(), string(out), messages.String()
+}
+
+func masked(output string) string {
+	return lineEndRE.ReplaceAllString(volatileRE.ReplaceAllString(output, "${1}${2}*"), "")
 }
 
 // TestDifferentialCommands runs the same random command lines with both programs. Their exit codes must be equal, and so must
-// the output of a successful line, unless profile.Deviations lists it.
+// the output of a successful line, unless profile.Deviations lists it. JSON must then still have the same content.
 func TestDifferentialCommands(t *testing.T) {
 	t.Parallel()
 	if isOldConsul(t) {
@@ -145,21 +149,68 @@ func TestDifferentialCommands(t *testing.T) {
 	const config = nodeIDConfig + agentACLConfig
 	consul := newCommandSide(t, "consul", startConsul(t, config))
 	holdfast := newCommandSide(t, "holdfast", startHoldfast(t, config))
-	g := generator{rand.New(rand.NewPCG(1, 0))}
-	for _, pattern := range slices.Repeat(linePatterns, *lineRounds) {
-		line := choiceRE.ReplaceAllStringFunc(pattern, func(choice string) string {
-			return g.of(strings.Split(strings.Trim(choice, "{}"), "|")...)
-		})
-		wantCode, want, theirs := consul.run(t, line)
-		gotCode, got, ours := holdfast.run(t, line)
-		deviates := slices.ContainsFunc(profile.Deviations, func(d profile.Deviation) bool {
-			return d.Lines != "" && regexp.MustCompile(d.Lines).MatchString(line)
-		})
-		switch {
-		case gotCode != wantCode:
-			t.Errorf("consul %s: exit code %d (%.200s), want %d (%.200s)", line, gotCode, ours, wantCode, theirs)
-		case gotCode == 0 && got != want && !deviates:
-			t.Errorf("consul %s (-Consul +Holdfast):\n%s", line, cmp.Diff(want, got))
+	random := rand.New(rand.NewPCG(1, 0))
+	var lines [][]string // by pattern and round
+	for _, pattern := range linePatterns {
+		lines = append(lines, linesOf(random, pattern, *lineRounds))
+	}
+	succeeded := make([]bool, len(lines))
+	for round := range *lineRounds {
+		for i := range lines {
+			if compareLine(t, consul, holdfast, lines[i][round]) {
+				succeeded[i] = true
+			}
 		}
 	}
+	for i, pattern := range linePatterns {
+		if !succeeded[i] {
+			t.Errorf("no line of %q has succeeded, so no output was compared", pattern)
+		}
+	}
+}
+
+// linesOf returns n lines of a pattern. Each alternative occurs once before any is repeated.
+func linesOf(random *rand.Rand, pattern string, n int) []string {
+	lines := slices.Repeat([]string{pattern}, n)
+	for _, choice := range choiceRE.FindAllString(pattern, -1) {
+		all := strings.Split(strings.Trim(choice, "{}"), "|")
+		for i := range lines {
+			if i%len(all) == 0 {
+				random.Shuffle(len(all), reflect.Swapper(all))
+			}
+			lines[i] = strings.Replace(lines[i], choice, all[i%len(all)], 1)
+		}
+	}
+	return lines
+}
+
+// compareLine runs a line with both programs, and reports whether it has succeeded with Consul.
+func compareLine(t *testing.T, consul, holdfast *commandSide, line string) bool {
+	t.Helper()
+	wantCode, want, theirs := consul.run(t, line)
+	gotCode, got, ours := holdfast.run(t, line)
+	deviates := slices.ContainsFunc(profile.Deviations, func(d profile.Deviation) bool {
+		return d.Lines != "" && regexp.MustCompile(d.Lines).MatchString(line)
+	})
+	wantTree, isJSON := decode(want)
+	switch {
+	case gotCode != wantCode:
+		t.Errorf("consul %s: exit code %d (%.200s), want %d (%.200s)", line, gotCode, ours, wantCode, theirs)
+	case gotCode != 0:
+		if got+ours == "" && theirs != "" {
+			t.Errorf("consul %s fails without a message, and Consul with %.200s", line, theirs)
+		}
+	case deviates && isJSON:
+		gotTree, _ := decode(got)
+		compareJSON("", wantTree, gotTree, func(at string, a, b any) {
+			omitted := b == nil && regexp.MustCompile(emptyJSON).MatchString(encode(a))
+			if !omitted && at != ".Hash" && masked(encode(a)) != masked(encode(b)) {
+				t.Errorf("consul %s: %s is %s, want %s", line, at, encode(b), encode(a))
+			}
+		})
+	case deviates && got != "":
+	case masked(got) != masked(want):
+		t.Errorf("consul %s (-Consul +Holdfast):\n%s", line, cmp.Diff(masked(want), masked(got)))
+	}
+	return wantCode == 0
 }

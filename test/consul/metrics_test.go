@@ -7,7 +7,9 @@ package consul
 
 import (
 	"fmt"
+	"math"
 	"net/http"
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -18,6 +20,7 @@ import (
 	"github.com/hashicorp/consul/sdk/freeport"
 	"github.com/miekg/dns"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -25,7 +28,7 @@ import (
 var keyMetrics = strings.Fields(`acl_ResolveToken autopilot_failure_tolerance autopilot_healthy catalog_deregister catalog_register
 	dns_domain_query dns_ptr_query kvs_apply raft_apply raft_commitTime raft_state_candidate raft_state_leader
 	raft_thread_fsm_saturation raft_thread_main_saturation runtime_alloc_bytes runtime_sys_bytes runtime_total_gc_pause_ns
-	server_isLeader txn_apply`)
+	rpc_queries_blocking rpc_request server_isLeader txn_apply`)
 
 const prometheusPath = "/v1/agent/metrics?format=prometheus"
 
@@ -56,12 +59,86 @@ func TestDifferentialMetrics(t *testing.T) {
 	if isOldConsul(t) {
 		t.Skip("the profile follows the metrics of Consul 1.21")
 	}
-	const config = agentACLConfig + `telemetry { prometheus_retention_time = "10m", disable_hostname = true }`
-	want := metricShapes(t, startConsul(t, config))
-	got := metricShapes(t, startServer(t, "holdfast", "serf_lan = -1", config, "-profile=consul"))
-	if diff := cmp.Diff(want, got); diff != "" {
+	dir := filepath.Join(t.TempDir(), "certs")
+	testca.New(t, "ca").Issue("server.dc1.consul").Write(dir) // for 12 hours
+	config := agentACLConfig + fmt.Sprintf(`telemetry { prometheus_retention_time = "10m", disable_hostname = true }
+		tls { defaults { ca_file = "%[1]s/ca.crt", cert_file = "%[1]s/node.crt", key_file = "%[1]s/node.key" } }`, dir)
+	consul := startConsul(t, config)
+	holdfast := startServer(t, "holdfast", "serf_lan = -1", config, "-profile=consul")
+	if diff := cmp.Diff(metricShapes(t, consul), metricShapes(t, holdfast)); diff != "" {
 		t.Errorf("-Consul +Holdfast:\n%s", diff)
 	}
+	for name, s := range map[string]*server{"Consul": consul, "Holdfast": holdfast} {
+		t.Run(name, func(t *testing.T) {
+			want := map[string]float64{"autopilot_healthy": 1, "autopilot_failure_tolerance": 0, "server_isLeader": 1}
+			for _, sample := range []string{"kvs_apply_count", "txn_apply_count", "catalog_deregister_count"} {
+				want[sample] = s.metric(sample) + 1
+			}
+			metricShapes(t, s) // one round, because all metrics exist
+			for metric, value := range want {
+				s.awaitMetric(t, metric, value, value)
+			}
+			s.awaitMetric(t, "agent_tls_cert_expiry", 11*3600, 12*3600)
+			go s.try(http.MethodGet, "/v1/kv/none?index="+s.index(t, "/v1/kv/none"), rootToken, "") //nolint:errcheck // it fails when the server stops
+			s.awaitMetric(t, "rpc_queries_blocking", 1, math.Inf(1))
+		})
+	}
+}
+
+func (s *server) index(t *testing.T, path string) string {
+	t.Helper()
+	r, err := s.try(http.MethodGet, path, rootToken, "")
+	if err != nil {
+		t.Fatal(err)
+	}
+	return r.header.Get("X-Consul-Index")
+}
+
+// metric returns the value of a series without labels, or NaN.
+func (s *server) metric(name string) float64 {
+	r, _ := s.try(http.MethodGet, prometheusPath, rootToken, "") // the body is then empty
+	_, rest, _ := strings.Cut(r.body, "\nconsul_"+name+" ")
+	value := math.NaN()
+	_, _ = fmt.Sscan(rest, &value) // it stays NaN
+	return value
+}
+
+func (s *server) awaitMetric(t *testing.T, name string, least, most float64) {
+	t.Helper()
+	var last string
+	wait.Within(t, patience, fmt.Sprintf("%s is from %v to %v", name, least, most), func() bool {
+		value := s.metric(name)
+		last = fmt.Sprint(value)
+		return least <= value && value <= most
+	}, &last)
+}
+
+// A client node counts its requests, and counts them as failed once its server is gone.
+func TestRPCAlertFires(t *testing.T) {
+	t.Parallel()
+	p := freeport.GetN(t, 3)
+	s := startServer(t, "holdfast", fmt.Sprint("serf_lan = ", p[0]), "", "-profile=consul")
+	config := fmt.Sprintf(`node_name = "c" data_dir = %q retry_join = ["127.0.0.1:%d"] performance { rpc_hold_timeout = "2s" }
+		ports { server = %d http = %d dns = -1 serf_lan = -1 }`, t.TempDir(), p[0], p[1], p[2])
+	client := &server{process: background(t, command(program(t, "holdfast"), "-profile=consul", "agent", "-hcl", config)), http: fmt.Sprint("127.0.0.1:", p[2])}
+	write := func() bool {
+		r, err := client.try(http.MethodPut, "/v1/kv/k", "", "v")
+		return err == nil && r.status == http.StatusOK
+	}
+	wait.Within(t, patience, "the client node has joined", write)
+	sent, failed, received := client.metric("client_rpc"), client.metric("client_rpc_failed"), s.metric("rpc_request")
+	const writes = 100
+	for range writes {
+		client.must(t, http.MethodPut, "/v1/kv/k", "", "v")
+	}
+	client.awaitMetric(t, "client_rpc", sent+writes, sent+2*writes-1) // the node also has requests of its own
+	s.awaitMetric(t, "rpc_request", received+writes, received+2*writes-1)
+	client.awaitMetric(t, "client_rpc_failed", failed, failed)
+	s.stop(syscall.SIGKILL)
+	if write() {
+		t.Error("a write succeeds without a server")
+	}
+	client.awaitMetric(t, "client_rpc_failed", failed+1, math.Inf(1))
 }
 
 // Every remaining server reports a failed one, and the last one reports that it has no leader.
