@@ -31,6 +31,7 @@ func TestWAN(t *testing.T) {
 		{wan + `serf_wan = "eth0"`, "", "Set serf_wan"},
 		{wan + `advertise_addr_wan = "0.0.0.0"`, "", "Set advertise_addr_wan"},
 		{wan + `serf_wan_allowed_cidrs = ["127.0.0.0/8"]`, "", "cannot be enforced"},
+		{wan + `serf_wan_allowed_cidr = ["127.0.0.0/8"]`, "", "cannot be enforced"},
 		{wan + `translate_wan_addrs = true`, open, "translate_wan_addrs"},
 		{`primary_gateways = ["127.0.0.2:8443"]`, "", "primary_gateways"},
 		{`primary_datacenter = "dc2"`, "", ""},
@@ -64,7 +65,8 @@ func TestWANIsReportedWithoutSecrets(t *testing.T) {
 func loadServer(t *testing.T, defaults Defaults, text string) (*Source, *Config) {
 	t.Helper()
 	const base = `server = true bootstrap = true data_dir = "/d" node_name = "a"`
-	s, err := Input{Defaults: defaults, AcceptExposure: defaults == ConsulDefaults, Fragments: []string{base, text}}.Load()
+	consul := defaults == ConsulDefaults
+	s, err := Input{Defaults: defaults, AcceptExposure: consul, Federate: consul, Fragments: []string{base, text}}.Load()
 	if err != nil {
 		t.Fatalf("%s: %v", text, err)
 	}

@@ -123,11 +123,13 @@ type File struct {
 	// OtherDatacenters are clusters that clients may query through this node.
 	OtherDatacenters []OtherDatacenter `json:"other_datacenters,omitempty"`
 	// RetryJoinWAN and StartJoinWAN are servers through which further datacenters are found. SerfWAN is the address of
-	// the WAN port, and AdvertiseAddrWAN the one that they use. All four need Consul's defaults.
+	// the WAN port, and AdvertiseAddrWAN the one that they use. All four need Federate.
 	RetryJoinWAN     []string `json:"retry_join_wan,omitempty"`
 	StartJoinWAN     []string `json:"start_join_wan,omitempty"`
 	SerfWAN          string   `json:"serf_wan,omitempty"`
 	AdvertiseAddrWAN string   `json:"advertise_addr_wan,omitempty"`
+	// Federate is that of the Input.
+	Federate bool `json:"-"`
 
 	NodeMeta                map[string]string `json:"node_meta,omitempty"`
 	EnableScriptChecks      bool              `json:"enable_script_checks,omitempty"`

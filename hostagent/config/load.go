@@ -60,6 +60,8 @@ type Input struct {
 	AcceptExposure bool
 	// AnyExtension reads all files of Dirs, not only *.hcl and *.json.
 	AnyExtension bool
+	// Federate gives a server with retry_join_wan a WAN port. Otherwise that key is ignored.
+	Federate bool
 	// Fragments are texts of HCL or JSON.
 	Fragments []string
 	// Flags are keys that were set on the command line.
@@ -107,6 +109,7 @@ func (in Input) Load() (*Source, error) {
 func (in Input) load(dropped []Key, assumed []string) *Source {
 	s := &Source{File: in.Defaults.file(), dropped: dropped, getenv: in.Getenv}
 	s.File.AcceptExposure = in.AcceptExposure
+	s.File.Federate = in.Federate
 	if s.getenv == nil {
 		s.getenv = os.Getenv
 	}

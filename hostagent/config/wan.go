@@ -35,7 +35,7 @@ func (f *File) wan(c *Config) {
 	switch {
 	case f.isClient():
 		c.ignore(serversOnly.whyIgnored(true), wanKeys...)
-	case !f.likeConsul():
+	case !f.Federate:
 		c.ignore("only consul agent has a WAN port: use other_datacenters", wanKeys...)
 	case !configured:
 		c.ignore("the WAN port is closed, because retry_join_wan is empty", wanKeys...)
@@ -50,6 +50,11 @@ func (f *File) wan(c *Config) {
 // hasUnknown reports whether one of the keys is set, but has no field or the wrong type.
 func (f *File) hasUnknown(keys ...string) bool {
 	return slices.ContainsFunc(f.UnknownKeys, func(key string) bool { return slices.Contains(keys, strings.ToLower(key)) })
+}
+
+// mayRestrictWAN reports whether an unknown key is serf_wan_allowed_cidrs, or a misspelling of it.
+func mayRestrictWAN(key string) bool {
+	return strings.HasPrefix(strings.ToLower(key), "serf_wan_") || meant(key) == "serf_wan_allowed_cidrs"
 }
 
 func (f *File) openWAN(c *Config) {
@@ -76,7 +81,7 @@ func (f *File) wanFault(c *Config, w *WAN) (why, next string) {
 	switch {
 	case f.hasUnknown(wanKeys...):
 		return "a key for the WAN port has the wrong type", "Correct the key, which the log names"
-	case f.hasUnknown("serf_wan_allowed_cidrs"):
+	case slices.ContainsFunc(f.UnknownKeys, mayRestrictWAN):
 		return "serf_wan_allowed_cidrs cannot be enforced", "Restrict the WAN port with a firewall, and remove that key"
 	case len(w.Join) == 0:
 		return "it has no valid entry", "Correct the entries"

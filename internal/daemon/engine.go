@@ -55,6 +55,7 @@ listed below, such as -ui and -syslog, are accepted without effect. Keys:
   server, bootstrap, bootstrap_expect,
   retry_join = ["host:port" …]       every server, or some of them with bootstrap_expect
   servers [{ name, address, voter }]  the same with names
+  retry_join_wan, start_join_wan, serf_wan, advertise_addr_wan, ports { serf_wan }   for consul agent
   autopilot { cleanup_dead_servers, server_stabilization_time }
   stores [{ path, attrs, id }] or data_dir
   raft_logstore { backend = "wal"|"boltdb", disable_log_cache,

@@ -54,7 +54,7 @@ var consulFlags = []struct {
 	{"dns-port", "ports.dns", scalar, "`port` of DNS; -1 disables it"},
 	{"server-port", "ports.server", scalar, "`port` between servers"},
 	{"serf-lan-port", "ports.serf_lan", scalar, "second `port` at which nodes can join"},
-	{"retry-join-wan", "retry_join_wan", list, "`address` of a server in any datacenter, with Consul's defaults; may be repeated"},
+	{"retry-join-wan", "retry_join_wan", list, "`address` of a server in any datacenter, for consul agent; may be repeated"},
 	{"join-wan", "start_join_wan", list, "`address` of such a server, like -retry-join-wan"},
 	{"serf-wan-bind", "serf_wan", scalar, "`address` of the WAN port, which -retry-join-wan opens"},
 	{"serf-wan-port", "ports.serf_wan", scalar, "`number` of the WAN port"},

@@ -32,6 +32,7 @@ type loader struct {
 func newLoader(env *command.Env, flags *flag.FlagSet, defaults config.Defaults) *loader {
 	l := &loader{env: env, input: config.Input{Defaults: defaults, Getenv: env.Getenv}}
 	l.input.AcceptExposure = defaults == config.ConsulDefaults && env.Profile.Has(profile.AcceptsExposure)
+	l.input.Federate = defaults == config.ConsulDefaults && env.Profile.Has(profile.Federation)
 	flags.Var((*command.Strings)(&l.input.Files), "config-file", "configuration `file`; may be repeated")
 	flags.Var((*command.Strings)(&l.input.Dirs), "config-dir", "`directory` from which to read every *.hcl and *.json; may be repeated")
 	flags.Var((*command.Strings)(&l.input.Fragments), "hcl", "configuration `text`, which overrides files; may be repeated")
@@ -126,7 +127,7 @@ func (l *loader) completeWith(said *config.Source, build func(*config.File) (*co
 	dropUnsupportedWatches(c)
 	c.Invalid = dropInvalid(c)
 	c.Running = report
-	if l.env.Profile.Has(profile.Federation) {
+	if l.input.Federate {
 		c.Unfederated = append(c.Unfederated, said.Unfederated(c)...)
 	}
 	definitions, _ := definitionsOf(c).Parse(c.Node, scriptChecksOf(c)) // the invalid ones were dropped

@@ -15,15 +15,20 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
+const noDatacenterName = "other datacenters accept only a certificate of an external CA with the name server.DATACENTER.DOMAIN"
+
+// unfitForWAN reports whether a server has TLS, but cannot identify itself to other datacenters.
+func unfitForWAN(certs *pki.Certs) bool { return certs != nil && !certs.Current().NamesDatacenter() }
+
 // joinWAN gives a server with retry_join_wan its WAN port, or else a problem. certs is nil without TLS.
 func joinWAN(c *config.Config, cfg *node.Config, certs *pki.Certs) {
 	w := c.WAN
 	if w == nil {
 		return
 	}
-	if certs != nil && !certs.Current().NamesDatacenter() {
+	if unfitForWAN(certs) {
 		p := api.Problem{
-			Kind: string(health.Other), What: "retry_join_wan has no effect", Why: "certificates of a cluster's own CA are not valid in other datacenters",
+			Kind: string(health.Other), What: "retry_join_wan has no effect", Why: noDatacenterName,
 			Next: "Replace the key with other_datacenters, or use one external CA for all datacenters",
 		}
 		cfg.Logger.Warn(p.What, "why", p.Why, "next", p.Next)

@@ -52,6 +52,7 @@ It also refuses malformed values that the engine accepts, such as an address wit
 			if *asConsul {
 				l.input.Defaults = config.ConsulDefaults
 				l.input.AcceptExposure = profile.Consul.Has(profile.AcceptsExposure)
+				l.input.Federate = profile.Consul.Has(profile.Federation)
 			}
 			if l.dev {
 				l.devDir = filepath.Join(os.TempDir(), "holdfast-dev")

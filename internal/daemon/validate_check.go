@@ -78,6 +78,10 @@ func (l *loader) checkCertificates(c *config.Config) error {
 			c.Ignored["auto_encrypt.ca_key_file"] = "the cluster has its own CA"
 		}
 	}
+	if c.WAN != nil && unfitForWAN(certs) {
+		c.Ignored["retry_join_wan"] = noDatacenterName
+		c.Ignored["start_join_wan"] = noDatacenterName
+	}
 	return cfg.Validate()
 }
 

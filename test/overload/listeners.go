@@ -21,10 +21,13 @@ type listener struct {
 	port int
 }
 
-// listeners returns every listener that a node can have. Those that the benchmark itself does not use get consecutive ports.
+// listeners returns every listener of holdfast engine. Those that the benchmark itself does not use get consecutive ports.
 func listeners() (all []listener) {
 	byKey := map[string]int{"ports.server": 8300, "ports.http": 8500, "ports.https": 8501}
 	for i, l := range ports.Listeners() {
+		if l.Protocol == ports.WAN {
+			continue
+		}
 		byKey[l.Key] = cmp.Or(byKey[l.Key], 8600+i)
 		all = append(all, listener{l, byKey[l.Key]})
 	}
@@ -80,7 +83,7 @@ func (l *listener) message(load string) request {
 		largest, queries = largestHTTP, httpQueries
 	case ports.HTTPS:
 		largest, queries = largestHello, httpQueries
-	case ports.Peer:
+	case ports.Peer, ports.WAN:
 		largest, queries = largestHello, clientHello() // nothing else is possible without a node's certificate
 	case ports.DNS:
 		if largest, queries = largestDNS, dnsQueries; l.Network == "udp" {

@@ -17,6 +17,8 @@ const (
 	Peer Protocol = "peer"
 	// Health is plain HTTP with the single route GET /_status/ready.
 	Health Protocol = "health"
+	// WAN is HTTP between the servers of datacenters, with the limits of HTTP and HTTPS. Only consul agent serves it.
+	WAN Protocol = "wan"
 )
 
 // A Listener is one socket on which servers and client nodes accept traffic.
@@ -39,5 +41,6 @@ func Listeners() []Listener {
 		{"dns-tcp", "ports.dns", "tcp", DNS},
 		{"dns-udp", "ports.dns", "udp", DNS},
 		{"health", "load_balancer.health_port", "tcp", Health},
+		{"wan", "ports.serf_wan", "tcp", WAN},
 	}
 }
