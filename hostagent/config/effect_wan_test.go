@@ -27,7 +27,7 @@ func observeWAN(l *lab) {
 	eastWAN, wrong := l.newHost(), l.newHost()
 	eastConfig := server + fmt.Sprintf(`node_name = "e" datacenter = "east" serf_wan = %q start_join_wan = [%[1]q]`, eastWAN)
 	westConfig := server + fmt.Sprintf(`node_name = "w" datacenter = "west" retry_join_wan = ["%s:$OTHER"] acl { tokens { default = "root" } }
-		service { name = "db" token = "root" } `, eastWAN)
+		service { name = "db" token = "root" } other_datacenters { name = "private" addresses = ["$IP:$HTTPS"] } `, eastWAN)
 	east.start(eastConfig).ready()
 	west.start(westConfig + fmt.Sprintf(`advertise_addr_wan = %q`, wrong))
 	client.start(base + fmt.Sprintf(`node_name = "c" datacenter = "east" retry_join = ["%s:$SERVER"]`, east.ip))
@@ -46,6 +46,9 @@ func observeWAN(l *lab) {
 	client.await(client.get(key), "^403")
 	client.await(client.ask("db.service.west.consul. A"), west.ip)
 	east.await(east.get("/v1/agent/self?dc=west&token=root"), "^403.*not served to other datacenters")
+
+	west.await(west.get("/v1/catalog/datacenters"), `\["west","east","private"\]`)
+	east.await(east.get("/v1/catalog/datacenters?dc=west"), `\["west","east"\]`)
 
 	// West decides for itself, and without the default token of its own clients.
 	east.await(east.put("/v1/acl/token/00000000-0000-0000-0000-000000000002?token=root", `{"Policies": [{"Name": "global-management"}]}`), "^200")

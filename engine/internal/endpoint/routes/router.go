@@ -160,8 +160,8 @@ func (rt *Router) serveRoute(w http.ResponseWriter, r *http.Request, route *rout
 	return rt.guard.Audited(action, route.right, route.serve, w, r, &p)
 }
 
-// remoteDatacenter returns the remote datacenter that ?dc selects, or nil if this node serves the request. Other
-// datacenters cannot use this node's access to a third one.
+// remoteDatacenter returns the remote datacenter that ?dc selects, or nil if this node serves the request. A request
+// from another datacenter is not forwarded again.
 func (rt *Router) remoteDatacenter(query string) request.RemoteDatacenter {
 	if rt.node.WAN || !strings.Contains(query, "dc=") {
 		return nil

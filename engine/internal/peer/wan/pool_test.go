@@ -151,6 +151,20 @@ func TestOnlyServersWithTheSameCredentialsJoin(t *testing.T) {
 	}
 }
 
+func TestFormerAddressGetsNoRequests(t *testing.T) {
+	stranger := httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	defer stranger.Close()
+	for _, address := range []string{stranger.Listener.Addr().String(), start(t, "north", Config{}).cfg.Address} {
+		east := start(t, "east", Config{})
+		west := server{"west", address}
+		east.hint(time.Now(), west)
+		east.record(address, greeting{Self: west}, nil, time.Now())
+		if chosen, _ := east.Relays()["west"].Current(t.Context()); chosen != "" {
+			t.Errorf("requests for west would be sent to %s", chosen)
+		}
+	}
+}
+
 func TestPlainTextStaysOnLoopback(t *testing.T) {
 	s := start(t, "east", Config{}, "192.0.2.1:8302")
 	s.node.Dial = func(context.Context, string) (net.Conn, error) { return nil, errors.New("it was dialed") }

@@ -28,7 +28,7 @@ import (
 //	GET /_wan/v1/hello?datacenter=NAME&address=IP:PORT   responds with a greeting, as JSON
 const (
 	helloPath = "/_wan/v1/hello"
-	// proofHeader is in every request, and in the response to a greeting. It is derived from the gossip key. Without TLS, it
+	// proofHeader is in every request, and in the responses of its target. It is derived from the gossip key. Without TLS, it
 	// can be copied from the network, like a token.
 	proofHeader = "Holdfast-Wan-Proof"
 	// targetHeader names the datacenter that a request of the API is for. Its address may since have passed to another one.
@@ -76,6 +76,11 @@ func (p *Pool) proves(h http.Header, direction string) bool {
 	return hmac.Equal([]byte(h.Get(proofHeader)), []byte(p.proof(direction)))
 }
 
+// needsProof reports whether a request is a greeting or a relay's probe. Their responses decide which addresses receive tokens.
+func needsProof(r *http.Request) bool {
+	return r.URL.Path == helloPath || r.URL.Path == "/_status/ready"
+}
+
 // Handler returns the handler of the WAN port, which passes the requests of other servers to api.
 func (p *Pool) Handler(api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -93,6 +98,7 @@ func (p *Pool) Handler(api http.Handler) http.Handler {
 		case r.Header.Get(targetHeader) != p.node.Datacenter:
 			http.Error(w, "this server is in the datacenter "+p.node.Datacenter, http.StatusServiceUnavailable)
 		default:
+			w.Header().Set(proofHeader, p.proof(ofResponse))
 			api.ServeHTTP(w, r)
 		}
 	})
@@ -112,9 +118,6 @@ func (p *Pool) greet(ctx context.Context, address string) (greeting, error) {
 		return greeting{}, err
 	}
 	defer func() { _ = resp.Body.Close() }() // it was only read
-	if !p.proves(resp.Header, ofResponse) {
-		return greeting{}, errOtherKey
-	}
 	body, err := io.ReadAll(io.LimitReader(resp.Body, maxGreeting))
 	if err != nil {
 		return greeting{}, err
@@ -153,7 +156,16 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	req.Header.Set(proofHeader, t.pool.proof(ofRequest))
 	req.Header.Set(targetHeader, t.datacenter)
-	return t.Transport.RoundTrip(req)
+	resp, err := t.Transport.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	if needsProof(req) && !t.pool.proves(resp.Header, ofResponse) {
+		_ = resp.Body.Close() // it is not read
+		return nil, errOtherKey
+	}
+	resp.Header.Del(proofHeader) // a relay passes the headers to its client
+	return resp, nil
 }
 
 func (t *transport) dial(ctx context.Context, _, address string) (net.Conn, error) {

@@ -47,13 +47,19 @@ func (f *Frontend) Datacenters(configured []Datacenter) request.Datacenters {
 		if f.wan == nil {
 			return fixed
 		}
-		all := map[string]request.RemoteDatacenter{}
-		for name, r := range f.wan.Relays() {
-			all[name] = r
-		}
+		all := f.joined()
 		maps.Copy(all, fixed)
 		return all
 	}
+}
+
+// joined returns the datacenters that ServeWAN has found.
+func (f *Frontend) joined() map[string]request.RemoteDatacenter {
+	all := map[string]request.RemoteDatacenter{}
+	for name, r := range f.wan.Relays() {
+		all[name] = r
+	}
+	return all
 }
 
 func (f *Frontend) newRelay(datacenter string, servers func() []string, transport http.RoundTripper) *relay.Relay {
@@ -79,6 +85,7 @@ func (f *Frontend) ServeWAN(cfg wiring.Config) {
 		return
 	}
 	cfg.WAN = true
+	cfg.Datacenters = f.joined // the failover of a prepared query must not lend this server's credentials for the configured ones
 	cfg.Wrap = func(_ *wiring.Config, api http.Handler) http.Handler { return f.wan.Handler(api) }
 	f.serveClients(cfg, f.listenEventually("the WAN port", "ports.serf_wan", f.opts.WAN.Address, f.listenWAN), false)
 	f.wg.Go(func() { f.wan.Run(f.Draining()) })
