@@ -118,7 +118,7 @@ func objectIn(t *testing.T, response, field string) string {
 func TestResponsesCanBeSentBack(t *testing.T) {
 	t.Parallel()
 	createdID := regexp.MustCompile(`^\{"(?:Accessor)?ID":"([^"]+)"`)
-	volatile := regexp.MustCompile(`"(ModifyIndex|index|StatusChangedAt)":[^,}]+|"set":\[.*?\]`)
+	volatile := regexp.MustCompile(`"(ModifyIndex|index|StatusChangedAt)":[^,}]+`)
 	for consul, values := range map[bool][2]string{false: {`"30m80s"`, `"Meta":{}`}, true: {`"31m20s"`, `"Meta":null`}} {
 		t.Run(fmt.Sprint("consul=", consul), func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {

@@ -8,7 +8,9 @@ package operatorhttp
 import (
 	"context"
 	"errors"
+	"maps"
 	"net/http"
+	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
@@ -99,7 +101,7 @@ func (e *Endpoints) Settings(w http.ResponseWriter, r *http.Request, p *request.
 		api.SettingsChange
 		// A client may send back these fields of api.Settings.
 		Set   []string
-		Index uint64
+		Index *uint64
 	}
 	if err := request.DecodeStrictly(body, &change); err != nil {
 		return request.BadRequest(`cannot parse the request body: %v: send {"settings": {"%s": "100ms"}}, with null for the default`,
@@ -107,6 +109,16 @@ func (e *Endpoints) Settings(w http.ResponseWriter, r *http.Request, p *request.
 	}
 	if err := e.guard.RefuseSecretNames(r.Context(), change.Settings, e.cfg.Backend.Settings().Settings); err != nil {
 		return err
+	}
+	if change.Index != nil || change.Set != nil { // the defaults in a response must not become explicit values
+		current := e.cfg.Backend.Settings()
+		maps.DeleteFunc(change.Settings, func(name string, value *string) bool {
+			was, known := current.Settings[name]
+			return known && value != nil && *value == was && !slices.Contains(change.Set, name)
+		})
+		if len(change.Settings) == 0 {
+			return request.WriteJSON(w, true, p.Pretty)
+		}
 	}
 	authz.AuditSettings(r.Context(), change.Settings)
 	cmd := kv.Command{Op: kv.OpSettings, Settings: change.Settings}

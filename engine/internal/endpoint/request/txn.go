@@ -21,6 +21,8 @@ type TxnOp struct {
 		Verb, Key, Session string
 		Value              []byte
 		Flags, Index       uint64
+		// A client may send back these fields of an entry.
+		LockIndex, CreateIndex, ModifyIndex uint64
 	}
 	Node *struct {
 		Verb string
