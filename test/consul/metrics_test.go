@@ -79,8 +79,11 @@ func TestDifferentialMetrics(t *testing.T) {
 				s.awaitMetric(t, metric, value, value)
 			}
 			s.awaitMetric(t, "agent_tls_cert_expiry", 11*3600, 12*3600)
-			go s.try(http.MethodGet, "/v1/kv/none?index="+s.index(t, "/v1/kv/none"), rootToken, "") //nolint:errcheck // it fails when the server stops
-			s.awaitMetric(t, "rpc_queries_blocking", 1, math.Inf(1))
+			idle := s.metric("rpc_queries_blocking")
+			go s.try(http.MethodGet, "/v1/kv/none?index="+s.index(t, "/v1/kv/none"), rootToken, "") //nolint:errcheck // only its wait matters
+			s.awaitMetric(t, "rpc_queries_blocking", idle+1, idle+1)
+			s.must(t, http.MethodPut, "/v1/kv/none", rootToken, "v")
+			s.awaitMetric(t, "rpc_queries_blocking", idle, idle)
 		})
 	}
 }
