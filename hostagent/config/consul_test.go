@@ -78,7 +78,7 @@ func TestConsulServer(t *testing.T) {
 		t.Errorf("warnings %q", c.Warnings)
 	}
 	for _, key := range []string{"ports.serf_wan", "ui_config"} {
-		if warnings := said.IgnoredWarnings(c); !slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, key) }) {
+		if warnings := slices.Concat(said.Unknown, said.IgnoredWarnings(c)); !slices.ContainsFunc(warnings, func(w string) bool { return strings.Contains(w, key) }) {
 			t.Errorf("%s is silently ignored: %q", key, warnings)
 		}
 	}
