@@ -79,13 +79,15 @@ func TestDifferentialMetrics(t *testing.T) {
 				s.awaitMetric(t, metric, value, value)
 			}
 			s.awaitMetric(t, "agent_tls_cert_expiry", 11*3600, 12*3600)
-			idle := s.metric("rpc_queries_blocking")
-			go s.try(http.MethodGet, "/v1/kv/none?index="+s.index(t, "/v1/kv/none"), rootToken, "") //nolint:errcheck // only its wait matters
-			s.awaitMetric(t, "rpc_queries_blocking", idle+1, idle+1)
-			s.must(t, http.MethodPut, "/v1/kv/none", rootToken, "v")
-			s.awaitMetric(t, "rpc_queries_blocking", idle, idle)
 		})
 	}
+
+	// Consul has blocking queries of its own, and its gauge does not fall when one returns.
+	holdfast.awaitMetric(t, "rpc_queries_blocking", 0, 0)
+	go holdfast.try(http.MethodGet, "/v1/kv/none?index="+holdfast.index(t, "/v1/kv/none"), rootToken, "") //nolint:errcheck // only its wait matters
+	holdfast.awaitMetric(t, "rpc_queries_blocking", 1, 1)
+	holdfast.must(t, http.MethodPut, "/v1/kv/none", rootToken, "v")
+	holdfast.awaitMetric(t, "rpc_queries_blocking", 0, 0)
 }
 
 func (s *server) index(t *testing.T, path string) string {
