@@ -102,14 +102,17 @@ func (o *lock) run(ctx context.Context, args []string) error {
 			fmt.Fprintf(o.Env.Stderr, "Note: the lock could not be released, and expires within a minute: %v\n", uerr)
 		}
 	}
-	switch {
-	case err != nil:
+	if err != nil || code == 0 {
 		return err
-	case code != 0 && o.childExitCode:
-		return command.ExitCode(2)
-	case code != 0 && o.Env.Profile.Has(profile.ConsulExitCodes):
+	}
+	likeConsul := o.Env.Profile.Has(profile.ConsulExitCodes)
+	if likeConsul {
 		fmt.Fprintf(o.Env.Stderr, "Warning: the command failed: %v\n", code)
-	case code != 0:
+	}
+	switch {
+	case o.childExitCode:
+		return command.ExitCode(2)
+	case !likeConsul:
 		return code
 	}
 	return nil
