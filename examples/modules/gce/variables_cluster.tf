@@ -449,13 +449,13 @@ variable "telemetry" {
   description = "Names and selection of metrics, and their StatsD receivers."
   type = object({
     disable_hostname = optional(bool)
+    dogstatsd_addr   = optional(string)
+    dogstatsd_tags   = optional(list(string))
     filter_default   = optional(bool)
     metrics_prefix   = optional(string)
     prefix_filter    = optional(list(string))
     statsd_address   = optional(string)
     statsite_address = optional(string)
-    dogstatsd_addr   = optional(string)
-    dogstatsd_tags   = optional(list(string))
   })
   default = null
 }
