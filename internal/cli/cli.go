@@ -74,11 +74,14 @@ func runEntrypoint(ctx context.Context, args []string, env Env) int {
 	if err == nil {
 		err = entrypoint.Mark()
 	}
-	if err == nil && line.Program == profile.ConsulName {
+	switch {
+	case err != nil:
+	case entrypoint.InConsulVariant(env.Getenv):
+		err = line.Launch(env.Stderr)
+	case line.Program == profile.ConsulName:
 		env.Name = line.Program
 		return Run(ctx, line.Args, env)
-	}
-	if err == nil {
+	default:
 		err = line.Exec()
 	}
 	(&command.Env{Stderr: env.Stderr}).PrintError(problem.Of(err))

@@ -1,8 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package entrypoint makes the binary the entry point of the container image, which has no shell. It translates the
-// commands and variables of Consul's image into a command line. It writes no file, and changes no owner or user.
+// Package entrypoint makes the binary the entry point of the container images. It translates the commands and variables of
+// Consul's image into a command line. It writes no file. Only in the variant consul does it change an owner or the user.
 package entrypoint
 
 import (
@@ -59,7 +59,7 @@ func Translate(args []string, getenv func(string) string, commands command.Set) 
 func agentFlags(getenv func(string) string, dev bool) ([]string, error) {
 	flags := []string{"-config-dir=" + cmp.Or(getenv("CONSUL_CONFIG_DIR"), "/consul/config")}
 	if !dev { // as in Consul, a development server starts empty
-		flags = append(flags, "-data-dir="+cmp.Or(getenv("CONSUL_DATA_DIR"), "/consul/data"))
+		flags = append(flags, "-data-dir="+dataDir(getenv))
 	}
 	for _, v := range []struct{ flag, literal, network string }{
 		{"-bind=", "CONSUL_BIND", "CONSUL_BIND_INTERFACE"},
@@ -80,6 +80,10 @@ func agentFlags(getenv func(string) string, dev bool) ([]string, error) {
 		flags = append(flags, v.flag+address)
 	}
 	return flags, nil
+}
+
+func dataDir(getenv func(string) string) string {
+	return cmp.Or(getenv("CONSUL_DATA_DIR"), "/consul/data")
 }
 
 // Marker is the variable that is set for every program below the entry point.
@@ -134,8 +138,12 @@ func (l Line) Exec() error {
 	if err == nil {
 		err = syscall.Exec(file, append([]string{l.Program}, l.Args...), os.Environ())
 	}
+	next := "Run the image with `help` to list the commands."
+	if !InConsulVariant(os.Getenv) {
+		next += " It has no shell: for one, add -consul to its tag."
+	}
 	return &agentapi.Error{
 		What: fmt.Sprintf("%q is neither a command nor a program of this image", l.Program), Why: err.Error(),
-		Next: "Run the image with `help` to list the commands. It has no shell: to use other programs, copy /bin/holdfast into an image that has them.",
+		Next: next,
 	}
 }
