@@ -53,8 +53,10 @@ builds:
     binary: holdfast
     hooks:
       post:
-        - 'bin/package/image -version {{ .Version }} -binary "{{ .Path }}" -out bin/package/dist LICENSE bin/package/files/THIRD_PARTY_LICENSES'
-        - 'mv bin/package/dist/holdfast_{{ .Version }}_linux_{{ .Arch }}_image.tar bin/package/dist/holdfast-{{ .Version }}-linux-{{ .Arch }}-image.tar'
+        - bin/package/image -name holdfast-{{ .Version }}-linux-{{ .Arch }}-image.tar
+          -version {{ .Version }} -binary "{{ .Path }}" -out bin/package/dist LICENSE bin/package/files/THIRD_PARTY_LICENSES
+        - scripts/consul-image.sh {{ .Arch }} bin/package/image -name holdfast-{{ .Version }}-linux-{{ .Arch }}-consul-image.tar
+          -version {{ .Version }} -binary "{{ .Path }}" -out bin/package/dist LICENSE bin/package/files/THIRD_PARTY_LICENSES
   - <<: *holdfast
     id: holdfast-arm64
     targets: [linux_arm64]
@@ -149,7 +151,7 @@ nfpms:
 checksum:
   name_template: checksums.txt
   extra_files:
-    - glob: bin/package/dist/*-image.tar
+    - glob: bin/package/dist/*.tar
     - glob: terraform-registry-manifest.json
       name_template: "{{ .ProjectName }}_{{ .Version }}_manifest.json"
 

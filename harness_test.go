@@ -24,8 +24,9 @@ func TestOnlyTheHarnessStartsEngines(t *testing.T) {
 		"test/internal/harness/",
 		"test/released/", // pins the command lines of earlier releases
 		"internal/cli/",  // tests the command line itself
-		// These run the engine on another machine.
+		// These run the engine on another machine, or in a container.
 		"test/gce/autoscale_test.go",
+		"test/image/variant_test.go",
 		"test/vm/failover_test.go",
 		// These only compare or parse a command line.
 		"hostagent/units/",

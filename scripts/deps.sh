@@ -9,6 +9,7 @@
 #   vm          only the tools that build and run test VMs (90 MB)
 #   containers  systemd-nspawn, nft and mmdebstrap, for the machines of the emulated cloud; starts no service
 #   podman      Podman with its runtime and networks, and podman-compose, to run the container image
+#   image       mmdebstrap and Debian's keys, to build the image's variant consul
 #   registry    a container registry, to rehearse a release
 #   balancer    HAProxy
 #   resolvers   HAProxy and Unbound
@@ -49,6 +50,9 @@ elif [ "${1:-}" = podman ]; then
   need iptables iptables
   need ip iproute2
   need podman-compose podman-compose
+elif [ "${1:-}" = image ]; then
+  need mmdebstrap mmdebstrap
+  [ -e /usr/share/keyrings/debian-archive-keyring.gpg ] || missing+=(debian-archive-keyring)
 elif [ "${1:-}" = registry ]; then
   need docker-registry docker-registry
 elif [ "${1:-}" = resolvers ]; then

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Builds the container image for each architecture, as an archive in the directory. It needs no container engine.
+# Builds the container images for each architecture, as archives in the directory. It needs no container engine.
 # usage: image.sh VERSION LDFLAGS "ARCH ..." DIRECTORY
 set -eu -o pipefail
 version=$1 ldflags=$2 out=$4
@@ -16,5 +16,7 @@ mkdir -p "$out"
 "$go" -C tools/image build -trimpath -o "$work/image" .
 for arch in $3; do
   GOOS=linux GOARCH=$arch "$go" build -trimpath -ldflags "$ldflags" -o "$work/holdfast" ./cmd/holdfast
-  "$work/image" -version "$version" -binary "$work/holdfast" -out "$out" LICENSE "$work/THIRD_PARTY_LICENSES"
+  arguments=(-version "$version" -binary "$work/holdfast" -out "$out" LICENSE "$work/THIRD_PARTY_LICENSES")
+  "$work/image" "${arguments[@]}"
+  scripts/consul-image.sh "$arch" "$work/image" "${arguments[@]}"
 done

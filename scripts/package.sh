@@ -36,6 +36,10 @@ for shell in bash fish zsh; do
   $work/holdfast completion $shell >$work/files/holdfast.$shell
 done
 
+if [ "${IMAGE_SOURCES:-}" = 1 ]; then
+  export SOURCES_PREFIX=$work/dist/holdfast-$VERSION-linux # for consul-image.sh
+fi
+
 # A snapshot needs no tag and publishes nothing.
 "$goreleaser" release --snapshot
 

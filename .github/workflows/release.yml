@@ -20,7 +20,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: make package ALL=1 VERSION="${GITHUB_REF_NAME#v}"
+      - run: make package ALL=1 CONSUL_IMAGE=1 IMAGE_SOURCES=1 VERSION="${GITHUB_REF_NAME#v}"
       - uses: actions/upload-artifact@v6
         with:
           name: release
@@ -90,7 +90,7 @@ jobs:
         env:
           TOKEN: ${{ github.token }}
         run: printf '%s' "$TOKEN" | docker login ghcr.io --username "$GITHUB_ACTOR" --password-stdin
-      - name: Push the image
+      - name: Push the images
         id: push
         shell: bash
         run: |

@@ -22,6 +22,7 @@ import (
 const (
 	archiveVariable = "HOLDFAST_IMAGE_ARCHIVE"
 	image           = "holdfast:tested"
+	variant         = "holdfast:tested-consul"
 	deadline        = 3 * time.Minute
 )
 
@@ -40,13 +41,21 @@ var load = sync.OnceValue(func() error {
 	if err := podman.Prepare(); err != nil {
 		return err
 	}
-	out, err := try("podman", "load", "--input", os.Getenv(archiveVariable))
+	archive := os.Getenv(archiveVariable)
+	if err := loadAs(image, archive); err != nil {
+		return err
+	}
+	return loadAs(variant, strings.TrimSuffix(archive, "image.tar")+"consul_image.tar")
+})
+
+func loadAs(tag, archive string) error {
+	out, err := try("podman", "load", "--input", archive)
 	if err != nil {
 		return err
 	}
-	_, err = try("podman", "tag", out[strings.LastIndexByte(out, ' ')+1:], image) // Loaded image: NAME
+	_, err = try("podman", "tag", out[strings.LastIndexByte(out, ' ')+1:], tag) // Loaded image: NAME
 	return err
-})
+}
 
 func needImage(t *testing.T) {
 	t.Helper()

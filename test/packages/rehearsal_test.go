@@ -135,6 +135,12 @@ func rehearseImage(t *testing.T, r assets) {
 	if again := strings.Fields(s.run("make", push...)); !slices.Equal(again, pushed) {
 		t.Errorf("a repeated job pushed %v, and the first one %v", again, pushed)
 	}
+	pullAndRun(t, s, r, image)
+	pullAndRun(t, s, r, image+"-consul")
+	s.run("podman", "run", "--rm", "--network=none", image+"-consul", "sh", "-c", "curl --version")
+}
+
+func pullAndRun(t *testing.T, s *shell, r assets, image string) {
 	checkIndex(t, r, s.run("podman", "manifest", "inspect", image))
 
 	s.run("podman", "pull", "--quiet", image)

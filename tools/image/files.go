@@ -32,12 +32,8 @@ type entry struct {
 	owned        bool // by the user consul, and not by root
 }
 
-// fileSystem returns the image's only layer, as a tar archive.
-func (r recipe) fileSystem() ([]byte, error) {
-	entries, err := r.entries()
-	if err != nil {
-		return nil, err
-	}
+// fileSystem returns a layer, as a tar archive.
+func (r recipe) fileSystem(entries []entry) ([]byte, error) {
 	var out bytes.Buffer
 	archive := tar.NewWriter(&out)
 	for _, e := range entries {

@@ -9,6 +9,7 @@ package main
 
 import (
 	"bytes"
+	"cmp"
 	"debug/elf"
 	"flag"
 	"fmt"
@@ -31,6 +32,10 @@ type recipe struct {
 	version string
 	created time.Time
 	binary  string
+	// debian is the directory with the unpacked packages of the variant consul. It is empty for the minimal image.
+	debian string
+	// archive replaces the default name of the file.
+	archive string
 	// documents are the paths of the licences.
 	documents []string
 }
@@ -39,6 +44,8 @@ func main() {
 	var r recipe
 	flag.StringVar(&r.version, "version", "", "`version` of the binary, which is also the image's tag")
 	flag.StringVar(&r.binary, "binary", "", "`file` of holdfast for Linux")
+	flag.StringVar(&r.debian, "debian", "", "`directory` with Debian's files, which selects the variant consul: see scripts/consul-image.sh")
+	flag.StringVar(&r.archive, "name", "", "`name` of the archive")
 	out := flag.String("out", ".", "`directory` for the archive")
 	flag.Parse()
 	r.documents = flag.Args()
@@ -66,11 +73,17 @@ func (r recipe) write(dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	tag, err := name.NewTag("holdfast:" + strings.ReplaceAll(r.version, "+", "_")) // a tag cannot contain a plus sign
+	reference := "holdfast:" + strings.ReplaceAll(r.version, "+", "_") // a tag cannot contain a plus sign
+	file := fmt.Sprintf("holdfast_%s_linux_%s", r.version, architecture)
+	if r.debian != "" {
+		reference += "-" + variant
+		file += "_" + variant
+	}
+	tag, err := name.NewTag(reference)
 	if err != nil {
 		return "", err
 	}
-	path := filepath.Join(dir, fmt.Sprintf("holdfast_%s_linux_%s_image.tar", r.version, architecture))
+	path := filepath.Join(dir, cmp.Or(r.archive, file+"_image.tar"))
 	return path, tarball.WriteToFile(path, tag, image)
 }
 
@@ -90,25 +103,48 @@ func architectureOf(binary string) (string, error) {
 	return architecture, nil
 }
 
+// image returns the minimal image, or the variant, which has Debian's files below the same layer.
 func (r recipe) image(architecture string) (v1.Image, error) {
-	files, err := r.fileSystem()
+	own, err := r.entries()
 	if err != nil {
 		return nil, err
 	}
-	layer, err := tarball.LayerFromOpener(func() (io.ReadCloser, error) {
-		return io.NopCloser(bytes.NewReader(files)), nil
-	}, tarball.WithCompressedCaching)
-	if err != nil {
-		return nil, err
+	config := r.config()
+	layers := [][]entry{own}
+	if r.debian != "" {
+		programs, err := debianEntries(os.DirFS(r.debian))
+		if err != nil {
+			return nil, fmt.Errorf("read %s: %w", r.debian, err)
+		}
+		layers = [][]entry{programs, own}
+		configureVariant(&config)
 	}
 	created := v1.Time{Time: r.created}
 	base, err := mutate.ConfigFile(empty.Image, &v1.ConfigFile{
-		OS: "linux", Architecture: architecture, Created: created, RootFS: v1.RootFS{Type: "layers"}, Config: r.config(),
+		OS: "linux", Architecture: architecture, Created: created, RootFS: v1.RootFS{Type: "layers"}, Config: config,
 	})
 	if err != nil {
 		return nil, err
 	}
-	return mutate.Append(base, mutate.Addendum{Layer: layer, History: v1.History{Created: created, CreatedBy: "make image"}})
+	var additions []mutate.Addendum
+	for _, entries := range layers {
+		layer, err := r.layer(entries)
+		if err != nil {
+			return nil, err
+		}
+		additions = append(additions, mutate.Addendum{Layer: layer, History: v1.History{Created: created, CreatedBy: "make image"}})
+	}
+	return mutate.Append(base, additions...)
+}
+
+func (r recipe) layer(entries []entry) (v1.Layer, error) {
+	files, err := r.fileSystem(entries)
+	if err != nil {
+		return nil, err
+	}
+	return tarball.LayerFromOpener(func() (io.ReadCloser, error) {
+		return io.NopCloser(bytes.NewReader(files)), nil
+	}, tarball.WithCompressedCaching)
 }
 
 // config follows Consul's image, except that nothing runs as root, and that there is no port for WAN gossip.

@@ -14,6 +14,6 @@ runs:
     - uses: mamba-org/setup-micromamba@v2
       with:
         init-shell: none
-    # The test machines are Debian, and mmdebstrap verifies its packages.
+    # The test machines and the image's variant consul are Debian, and mmdebstrap verifies its packages.
     - shell: bash
-      run: sudo apt-get update -q && sudo apt-get install -y -q debian-archive-keyring
+      run: sudo apt-get update -q && sudo apt-get install -y -q --no-install-recommends debian-archive-keyring mmdebstrap

@@ -15,7 +15,27 @@ import (
 	"github.com/google/go-containerregistry/pkg/v1/types"
 )
 
-const versionLabel = "org.opencontainers.image.version"
+const (
+	versionLabel = "org.opencontainers.image.version"
+	variantLabel = "io.github.holdfastdb.variant"
+)
+
+// bySuffix groups archives by the suffix of their variant's tags. That of the minimal image is empty.
+func bySuffix(archives []string) (map[string][]string, error) {
+	groups := map[string][]string{}
+	for _, path := range archives {
+		_, config, err := load(path)
+		if err != nil {
+			return nil, fmt.Errorf("read the image in %s: %w", path, err)
+		}
+		suffix := config.Config.Labels[variantLabel]
+		if suffix != "" {
+			suffix = "-" + suffix
+		}
+		groups[suffix] = append(groups[suffix], path)
+	}
+	return groups, nil
+}
 
 // combine returns the index of the images in the archives, and their common version. The order of the archives does not matter.
 func combine(archives []string) (index v1.ImageIndex, version string, err error) {

@@ -1,8 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Command push uploads the image archives of one release to a container registry, as one image for all their architectures.
-// It prints each name that refers to the image afterwards.
+// Command push uploads the image archives of one release to a container registry, as one image per variant for all its
+// architectures. It prints each name that refers to them afterwards.
 //
 // It uses the credentials of docker login or podman login. A push that was interrupted can be repeated, but the image of a
 // published version is never replaced.
@@ -14,6 +14,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"maps"
 	"net/http"
 	"os"
 	"slices"
@@ -46,6 +47,19 @@ func push(ctx context.Context, to string, archives []string, out io.Writer) erro
 	if err != nil {
 		return err
 	}
+	variants, err := bySuffix(archives)
+	if err != nil {
+		return err
+	}
+	for _, suffix := range slices.Sorted(maps.Keys(variants)) {
+		if err := pushVariant(ctx, repository, suffix, variants[suffix], out); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func pushVariant(ctx context.Context, repository name.Repository, suffix string, archives []string, out io.Writer) error {
 	index, version, err := combine(archives)
 	if err != nil {
 		return err
@@ -63,7 +77,7 @@ func push(ctx context.Context, to string, archives []string, out io.Writer) erro
 	if err != nil && !isNotFound(err) {
 		return fmt.Errorf("list the tags of %s: %w", repository, err)
 	}
-	tags := tagsFor(version, published)
+	tags := variantTags(version, suffix, published)
 	if slices.Contains(published, tags[0]) {
 		if err := checkSame(repository.Tag(tags[0]), digest, options); err != nil {
 			return err

@@ -52,7 +52,12 @@ func must[T any](value T, err error) T {
 // archive writes an image without layers.
 func archive(t *testing.T, version, architecture string) string {
 	t.Helper()
-	config := &v1.ConfigFile{OS: "linux", Architecture: architecture, Config: v1.Config{Labels: map[string]string{versionLabel: version}}}
+	return labeled(t, architecture, map[string]string{versionLabel: version})
+}
+
+func labeled(t *testing.T, architecture string, labels map[string]string) string {
+	t.Helper()
+	config := &v1.ConfigFile{OS: "linux", Architecture: architecture, Config: v1.Config{Labels: labels}}
 	path := filepath.Join(t.TempDir(), "image.tar")
 	if err := tarball.WriteToFile(path, must(name.NewTag("holdfast:test")), must(mutate.ConfigFile(empty.Image, config))); err != nil {
 		t.Fatal(err)
@@ -97,6 +102,27 @@ func TestPush(t *testing.T) {
 			if want := []string{version, architecture}; !slices.Equal(got, want) {
 				t.Errorf("the tag %s has the image %v, want %v", tag, got, want)
 			}
+		}
+	}
+}
+
+func TestVariantHasItsOwnTags(t *testing.T) {
+	server := httptest.NewServer(registry.New(registry.Logger(log.New(io.Discard, "", 0))))
+	defer server.Close()
+	repository := server.Listener.Addr().String() + "/holdfast"
+	for _, version := range []string{"0.6.0", "0.5.1"} {
+		variant := labeled(t, "amd64", map[string]string{versionLabel: version, variantLabel: "consul"})
+		if err := push(t.Context(), repository, []string{variant, archive(t, version, "amd64")}, io.Discard); err != nil {
+			t.Fatal(err)
+		}
+	}
+	for tag, want := range map[string][2]string{
+		"latest": {"0.6.0", ""}, "0.5.1": {"0.5.1", ""}, "latest-consul": {"0.6.0", "consul"}, "0.5-consul": {"0.5.1", "consul"},
+	} {
+		image := must(remote.Image(must(name.NewTag(repository + ":" + tag))))
+		labels := must(image.ConfigFile()).Config.Labels
+		if got := [2]string{labels[versionLabel], labels[variantLabel]}; got != want {
+			t.Errorf("the tag %s has the image %q, want %q", tag, got, want)
 		}
 	}
 }

@@ -37,6 +37,21 @@ func tagsFor(version string, published []string) []string {
 	return tags
 }
 
+// variantTags is tagsFor among the tags with a suffix. Without one, the tags of other variants count as prereleases.
+func variantTags(version, suffix string, published []string) []string {
+	var own []string
+	for _, tag := range published {
+		if bare, ok := strings.CutSuffix(tag, suffix); ok {
+			own = append(own, bare)
+		}
+	}
+	tags := tagsFor(version, own)
+	for i := range tags {
+		tags[i] += suffix
+	}
+	return tags
+}
+
 func isStable(version string) bool {
 	return semver.IsValid(version) && semver.Prerelease(version) == ""
 }
