@@ -6,6 +6,7 @@ package gce
 import (
 	"testing"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
@@ -23,5 +24,25 @@ func TestFindDuringChangeOfDiskType(t *testing.T) {
 		if got := found.Machines.SideDisk.Type; got != kind {
 			t.Errorf("the type is %q, want %q", got, kind)
 		}
+	}
+}
+
+// Only the newest server has Hyperdisks, to which Google assigns a performance.
+func TestFindWithMixedSeries(t *testing.T) {
+	c := newCloud(t, emulator.Config{})
+	p := c.open(func(cfg *Config) {
+		cfg.MachineType = "n2-standard-4"
+		cfg.Stores = []model.DiskKind{{Type: "ssd"}}
+		cfg.SideDisk = cfg.Stores[0]
+		cfg.Nodes["b"] = Node{Zone: "us-east4-a", MachineType: "n4-standard-4"}
+	})
+	c.ensure(p, modeltest.Cluster("a"))
+	c.ensure(p, modeltest.Cluster("a", "b"))
+	found, err := p.Find(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := found.Machines.Stores[0]; got != (model.DiskKind{Type: "ssd"}) {
+		t.Errorf("the data disk is %+v", got)
 	}
 }

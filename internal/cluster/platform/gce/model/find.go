@@ -94,11 +94,16 @@ func configuredKind(d Disk, disks []Disk) DiskKind {
 			d = other
 		}
 	}
+	mixed := slices.ContainsFunc(disks, func(other Disk) bool { return other.Role() == d.Role() && other.Kind.Type != d.Kind.Type })
 	for configured, recorded := range followsSeries {
-		if d.Origin.FollowsSeries == recorded {
-			d.Kind.Type = configured
-			return d.Kind
+		if d.Origin.FollowsSeries != recorded {
+			continue
 		}
+		if mixed { // the performance of one series' disks would be requested for the others too
+			return DiskKind{Type: configured}
+		}
+		d.Kind.Type = configured
+		return d.Kind
 	}
 	if d.Kind.Type == "pd-balanced" { // the only default of releases up to 0.4, which wrote no record
 		d.Kind.Type = ""
