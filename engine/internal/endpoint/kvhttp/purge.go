@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -31,6 +32,7 @@ func (e *Endpoints) purge(w http.ResponseWriter, r *http.Request, p *request.Par
 		out = api.KVPurged{Changes: -1}
 	}
 	if out.Changes == 0 && out.Untouched != nil { // the gap of a mistaken purge would prevent restores
+		authz.AuditDetail(ctx, "skipped", "true")
 		err = e.guard.Check(ctx, acl.Operator, "", acl.Write)
 	} else {
 		err = request.ResultError(e.guard.Apply(ctx, p.Partition, cmd))
