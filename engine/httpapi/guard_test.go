@@ -335,14 +335,6 @@ func TestRestrictions(t *testing.T) {
 	}
 }
 
-func TestPlainHTTPClosesWithACLs(t *testing.T) {
-	cfg := httpapi.Config{Backend: newBackend(), Restrictions: httpapi.Restrictions{HTTPUnlessACLs: true}}
-	g := startGuarded(t, "deny").with(cfg)
-	g.expect("PUT /v1/kv/k", g.first, "v", http.StatusForbidden, "applies only to HTTPS")
-	g.Handler = httpapi.NewHandler(cfg)
-	g.expect("PUT /v1/kv/k", "", "v", http.StatusOK, "true")
-}
-
 func TestExpressionsAreBounded(t *testing.T) {
 	g := startGuarded(t, "deny")
 	g.do("PUT /v1/agent/service/register", `{"Name": "web", "Tags": ["a", "b", "c", "d", "e", "f", "g", "h"]}`)

@@ -39,7 +39,6 @@ func (f *File) Config() (*Config, error) {
 		{allNodes, f.applyOptions},
 		{allNodes, infallible(f.gossip)},
 		{serversOnly, infallible(f.warnAboutDeadServers)},
-		{allNodes, infallible(f.tolerance)},
 		{allNodes, f.security},
 	} {
 		if step.role.whyIgnored(f.isClient()) != "" {

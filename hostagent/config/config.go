@@ -63,8 +63,6 @@ type Config struct {
 	Unfederated []Unfederated `json:",omitempty"`
 	// Exposed lists the listeners that only Input.AcceptExposure permits.
 	Exposed []Exposure `json:",omitempty"`
-	// Tolerated is zero without Input.AcceptExposure.
-	Tolerated Tolerance `json:"-"`
 	// Misspelled are unknown keys in or near the blocks that protect data or restrict access. Earlier releases ignored
 	// them, so the caller decides whether the engine starts.
 	Misspelled []Unenforced

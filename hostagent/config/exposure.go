@@ -16,22 +16,13 @@ func (f *File) mayExpose(key string) bool {
 	if f.AllowPlaintext != nil {
 		return *f.AllowPlaintext
 	}
-	return f.AcceptExposure && (!f.mayBeForHTTPS(key) || f.omitsACLs())
+	// With Holdfast's defaults, client_addr of such a node applies only to HTTPS. Another name of the program must not
+	// extend it to plain text.
+	if key == "client_addr" && (f.secured() || f.httpsOnly()) && !f.explicitlyOpen() {
+		return false
+	}
+	return f.AcceptExposure
 }
-
-// mayBeForHTTPS reports whether an address from key may be meant only for HTTPS, as it is with Holdfast's defaults. In a cluster
-// with default deny, another name of the program must not extend it to plain text.
-func (f *File) mayBeForHTTPS(key string) bool {
-	return key == "client_addr" && (f.secured() || f.httpsOnly()) && !f.explicitlyOpen()
-}
-
-// omitsACLs reports whether the file looks like that of a Consul cluster without ACLs. Only the running node can confirm that.
-func (f *File) omitsACLs() bool {
-	return f.CertsDir == "" && f.ACL.Enabled == nil && f.ACL.DefaultPolicy == ""
-}
-
-// presumesNoACLs reports whether mayExpose has permitted a listener only because of omitsACLs.
-func (f *File) presumesNoACLs(key string) bool { return !f.allowsPlaintext() && f.mayBeForHTTPS(key) }
 
 // explicitlyOpen reports whether the file rules out default deny, which may otherwise be a cluster setting or be set only on
 // the servers. certs_dir marks a file that was written for Holdfast, and so rules out nothing.
@@ -63,5 +54,5 @@ func (f *File) servesEveryone() bool {
 		return false
 	}
 	l := f.namedHosts("addresses.http", f.Addresses.HTTP)
-	return unspecified(l.public()) && f.mayExpose(l.key) && !f.presumesNoACLs(l.key)
+	return unspecified(l.public()) && f.mayExpose(l.key)
 }

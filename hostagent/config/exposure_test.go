@@ -38,7 +38,6 @@ func TestExposure(t *testing.T) {
 			{text: bind + `certs_dir = "/c" addresses { http = "0.0.0.0" }` + denyByDefault, exposed: "HTTP at 0.0.0.0"},
 			{text: bind + ownFiles + `client_addr = "0.0.0.0" acl { enabled = false }`, exposed: "HTTP at 0.0.0.0, DNS at 0.0.0.0"},
 			{text: bind + ownFiles + `client_addr = "0.0.0.0" acl { enabled = true default_policy = "allow" }`, exposed: "HTTP at 0.0.0.0, DNS at 0.0.0.0"},
-			{text: bind + ownFiles + `client_addr = "0.0.0.0"`, exposed: "HTTP at 0.0.0.0, DNS at 0.0.0.0"},
 			{text: bind + `allow_plaintext = true` + denyByDefault},
 			{text: bind + `allow_plaintext = false`, refused: "bind_addr"},
 			{text: bind + `verify_incoming = true`, refused: "verify_incoming"},
@@ -67,11 +66,10 @@ func TestExposure(t *testing.T) {
 
 func TestServerPortFollowsUnrestrictedHTTP(t *testing.T) {
 	for text, want := range map[string]bool{
-		``:            true,
-		denyByDefault: false,
-		`tls { https { cert_file = "/crt" key_file = "/key" } }`: false,
-		`ports { http = -1 }`:                                     false,
-		`addresses { http = "172.17.0.1" }`:                       false,
+		``:                                  true,
+		denyByDefault:                       false,
+		`ports { http = -1 }`:               false,
+		`addresses { http = "172.17.0.1" }`: false,
 		`http_config { allow_write_http_from = ["127.0.0.0/8"] }`: false,
 		`http_config { block_endpoints = ["/v1/kv"] }`:            false,
 	} {
@@ -81,8 +79,7 @@ func TestServerPortFollowsUnrestrictedHTTP(t *testing.T) {
 	}
 }
 
-// A node with TLS whose cluster may deny by default is refused or configured exactly as it is without AcceptExposure. If
-// nothing in its file hints at ACLs, it may start instead, with plain listeners that refuse other machines if there are ACLs.
+// A node with TLS whose cluster may deny by default is refused or configured exactly as it is without AcceptExposure.
 func TestSecuredNodeIsNoLessStrict(t *testing.T) {
 	const (
 		joins  = `bind_addr = "10.0.0.1" retry_join = ["10.0.0.2"] `
@@ -102,12 +99,6 @@ func TestSecuredNodeIsNoLessStrict(t *testing.T) {
 				texts := []string{node, acl, more}
 				want, refusal := configOf(ConsulDefaults, texts...)
 				got, err := acceptingFile(t, texts...).Config()
-				if acl == "" && !strings.Contains(node, "certs_dir") && err == nil {
-					if errors.Is(refusal, errPlaintext) && closesWithACLs(got) {
-						continue
-					}
-					got.Tolerated = Tolerance{} // see TestTolerance
-				}
 				if (err == nil) != (refusal == nil) {
 					t.Fatalf("%q: error %v, want %v", texts, err, refusal)
 				}
@@ -117,11 +108,6 @@ func TestSecuredNodeIsNoLessStrict(t *testing.T) {
 			}
 		}
 	}
-}
-
-func closesWithACLs(c *Config) bool {
-	serverPort := c.TLS != nil || loopback(c.BindAddress)
-	return serverPort && (c.HTTPAddress == "" || c.Access.HTTPUnlessACLs) && (c.DNSAddress == "" || c.Access.DNSUnlessACLs)
 }
 
 func TestDefaultRouteMovesNoListener(t *testing.T) {

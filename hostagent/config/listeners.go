@@ -196,7 +196,6 @@ func (f *File) http(c *Config) (err error) {
 	if !f.denies() {
 		risk = "without default-deny ACLs, anyone who can reach it can read and write everything"
 	}
-	c.Access.HTTPUnlessACLs = f.presumesNoACLs(l.key)
 	f.expose(c, Exposure{"HTTP at " + host, risk})
 	return nil
 }
@@ -224,7 +223,6 @@ func (f *File) dns(c *Config) (err error) {
 		if len(f.Recursors) > 0 {
 			risk += ", and query the recursors"
 		}
-		c.Access.DNSUnlessACLs = f.presumesNoACLs(l.key)
 		f.expose(c, Exposure{"DNS at " + host, risk})
 	case l.key == "addresses.dns" && !f.likeConsul(): // earlier releases started with this
 		c.Warnings = append(c.Warnings, "addresses.dns = "+host+" is not a loopback address, so DNS is served on 127.0.0.1: "+optIn)

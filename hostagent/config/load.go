@@ -57,7 +57,6 @@ type Input struct {
 	Defaults    Defaults
 	Files, Dirs []string
 	// AcceptExposure accepts the listeners without TLS that the configuration calls for, unless allow_plaintext is false.
-	// It also sets Config.Tolerated.
 	AcceptExposure bool
 	// AnyExtension reads all files of Dirs, not only *.hcl and *.json.
 	AnyExtension bool

@@ -30,8 +30,6 @@ type Access struct {
 	BlockedPaths []string
 	// WritesFrom are the networks that may send requests other than reads. If it is empty, all may.
 	WritesFrom []netip.Prefix
-	// HTTPUnlessACLs and DNSUnlessACLs serve plain HTTP and DNS to other machines only while the cluster has no ACLs.
-	HTTPUnlessACLs, DNSUnlessACLs bool `json:",omitzero"`
 	// EnableDebug serves profiles even if ACLs are disabled.
 	EnableDebug bool `json:",omitzero"`
 	// DisableCache ignores ?cached, and keeps a client node from serving HTTP requests from its views.

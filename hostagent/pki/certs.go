@@ -53,10 +53,6 @@ type Options struct {
 	HTTPSOnly bool
 	// Server refuses a client node's certificate.
 	Server bool
-	// AllowReadableKey accepts a key that other users can read.
-	AllowReadableKey bool
-	// AllowNoRole accepts a certificate for which Scope.LacksRole is true. It serves HTTPS, but other nodes refuse it.
-	AllowNoRole bool
 	// Scope assigns roles to certificates of external CAs.
 	Scope  Scope
 	Logger hclog.Logger
@@ -83,35 +79,15 @@ func Open(paths Paths, want Identity, options Options) (*Certs, error) {
 }
 
 func (c *Certs) load() (*Bundle, error) {
-	keyKind := suppliedKey
-	if c.options.AllowReadableKey {
-		keyKind = publicFile
-	}
 	if c.options.HTTPSOnly {
-		return loadHTTPS(c.paths, keyKind, c.options.now())
+		return loadHTTPS(c.paths, c.options.now())
 	}
-	if c.options.AllowNoRole && c.options.Scope.LacksRole(c.paths) {
-		return c.loadWithoutRole(keyKind)
-	}
-	b, err := c.options.Scope.load(c.paths, keyKind, c.want, c.options.now())
+	b, err := c.options.Scope.Load(c.paths, c.want, c.options.now())
 	if err == nil && c.options.Server && b.ClientNode {
 		return nil, &Refusal{File: c.paths.Cert, Field: "role", Have: "client node", Want: "that of a server",
 			Next: "Set server = false, or issue a server's certificate for this node."}
 	}
 	return b, err
-}
-
-func (c *Certs) loadWithoutRole(keyKind fileKind) (*Bundle, error) {
-	if err := c.paths.checkDirs(); err != nil {
-		return nil, err
-	}
-	b, err := loadHTTPS(c.paths, keyKind, c.options.now())
-	if err != nil {
-		return nil, err
-	}
-	b.Self = c.want
-	b.scope = c.options.Scope
-	return b, nil
 }
 
 // Current returns the most recently loaded certificates.

@@ -157,20 +157,6 @@ func (s Scope) load(p Paths, keyKind fileKind, want Identity, now time.Time) (*B
 	return s.external(p, trust, chain, key, want, now)
 }
 
-// LacksRole reports whether the files have an external CA's certificate that names neither a server nor a client node.
-func (s Scope) LacksRole(p Paths) bool {
-	cas, err := ReadCerts(p.CA)
-	if err != nil {
-		return false
-	}
-	chain, err := ReadCerts(p.Cert)
-	if err != nil {
-		return false
-	}
-	id, _ := s.identify(chain[0])
-	return hasExternalIssuer(chain[0], cas) && id.Role != Node
-}
-
 // external checks a certificate of an external CA. p names the sources in errors.
 func (s Scope) external(p Paths, trust Trust, chain []*x509.Certificate, key []byte, want Identity, now time.Time) (*Bundle, error) {
 	b := &Bundle{Leaf: chain[0], CAs: trust.CAs, pool: trust.Pool(), scope: s}
@@ -209,7 +195,7 @@ func (p Paths) keyPair(chain []*x509.Certificate, key []byte) (tls.Certificate, 
 }
 
 // loadHTTPS reads the files of Options.HTTPSOnly.
-func loadHTTPS(p Paths, keyKind fileKind, now time.Time) (_ *Bundle, err error) {
+func loadHTTPS(p Paths, now time.Time) (_ *Bundle, err error) {
 	var trust Trust
 	if p.CA != "" {
 		if trust, err = LoadTrust(p.CA, "", now); err != nil {
@@ -220,7 +206,7 @@ func loadHTTPS(p Paths, keyKind fileKind, now time.Time) (_ *Bundle, err error) 
 	if err != nil {
 		return nil, err
 	}
-	key, err := read(p.Key, keyKind)
+	key, err := read(p.Key, suppliedKey)
 	if err != nil {
 		return nil, err
 	}

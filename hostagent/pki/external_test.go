@@ -150,39 +150,3 @@ func TestMoveToExternalCA(t *testing.T) {
 		t.Errorf("a server loads the certificate of a client node: %v", r)
 	}
 }
-
-func TestCertificateWithoutRole(t *testing.T) {
-	root := testca.New(t, "root")
-	dir := externalDir(t, root.Issue("localhost"))
-	self := Identity{ours, Node, "a"}
-	if _, err := Open(dir.Node(), self, Options{}); err == nil {
-		t.Error("it is accepted by default")
-	}
-	alone := must[*Certs](t)(Open(dir.Node(), self, Options{AllowNoRole: true}))
-	check(t, alone.Reload())
-	other := must[*Certs](t)(Open(externalDir(t, root.Issue("server.dc1.consul")).Node(), Identity{ours, Node, "b"}, Options{}))
-	if connects(t, other, alone, "a") == nil || connects(t, alone, other, "b") == nil || connects(t, alone, alone, "a") == nil {
-		t.Error("it is accepted on a server port")
-	}
-
-	root.Issue("server.dc1.consul").Write(string(dir))
-	check(t, alone.Reload())
-	check(t, connects(t, other, alone, "a"))
-}
-
-func TestReadableKey(t *testing.T) {
-	paths := externalDir(t, testca.New(t, "root").Issue("server.dc1.consul")).Node()
-	for _, mode := range []os.FileMode{0o600, 0o644, 0o666} {
-		check(t, os.Chmod(paths.Key, mode))
-		if got := IsReadableKey(paths.Key); got != (mode == 0o644) {
-			t.Errorf("mode %o: IsReadableKey returns %t", mode, got)
-		}
-		for _, o := range []Options{{}, {AllowReadableKey: true}, {HTTPSOnly: true}, {HTTPSOnly: true, AllowReadableKey: true}} {
-			_, err := Open(paths, Identity{}, o)
-			want := mode == 0o600 || mode == 0o644 && o.AllowReadableKey
-			if (err == nil) != want {
-				t.Errorf("mode %o with %+v: the error is %v", mode, o, err)
-			}
-		}
-	}
-}

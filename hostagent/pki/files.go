@@ -256,13 +256,6 @@ func read(path string, kind fileKind) ([]byte, error) {
 	return textfile.ReadKeysFrom(f, path, maxFile)
 }
 
-// IsReadableKey reports whether the only fault of a key's file is that other users can read it.
-func IsReadableKey(path string) bool {
-	_, asKey := read(path, suppliedKey)
-	_, asPublic := read(path, publicFile)
-	return asKey != nil && asPublic == nil
-}
-
 func exposed(secret bool) string {
 	if secret {
 		return " Generate a new key if another user may have read this one."

@@ -133,9 +133,6 @@ func (l *loader) completeWith(said *config.Source, build func(*config.File) (*co
 	definitions, _ := definitionsOf(c).Parse(c.Node, scriptChecksOf(c)) // the invalid ones were dropped
 	c.Warnings = append(c.Warnings, definitions.Warnings...)
 	c.Warnings = append(c.Warnings, said.Warnings...)
-	for _, p := range toleratedFaults(c) {
-		c.Warnings = append(c.Warnings, p.What+": "+p.Why)
-	}
 	if file.Server == nil && c.Finds != nil && c.Finds.Expect == 0 {
 		c.Alerts = append(c.Alerts, joinsAsServer)
 	}

@@ -183,7 +183,6 @@ func restrictionsOf(c *config.Config) httpapi.Restrictions {
 	a := &c.Access
 	return httpapi.Restrictions{
 		BlockedPaths: a.BlockedPaths, WritesFrom: a.WritesFrom, FilterMaxCost: c.Limits.FilterMaxCost, EnableDebug: a.EnableDebug, DisableCache: a.DisableCache,
-		HTTPUnlessACLs: a.HTTPUnlessACLs, DNSUnlessACLs: a.DNSUnlessACLs,
 		ACL: httpapi.ACLConfig{
 			Enabled: a.ACLs, Deny: a.Deny, DenyWhenDown: a.DenyWhenDown,
 			InitialManagementToken: a.Tokens.InitialManagement, DefaultToken: a.Tokens.Default, DNSToken: a.Tokens.DNS, RecoveryToken: a.Tokens.AgentRecovery,
@@ -207,7 +206,7 @@ func unenforcedKeys(c *config.Config) (all []api.Problem) {
 	return all
 }
 
-// exposures describes the listeners without TLS that were accepted without allow_plaintext, and the tolerated faults of certificates.
+// exposures describes the listeners without TLS that were accepted without allow_plaintext.
 func exposures(c *config.Config) (all []api.Problem) {
 	for _, e := range c.Exposed {
 		all = append(all, api.Problem{
@@ -215,5 +214,5 @@ func exposures(c *config.Config) (all []api.Problem) {
 			Next: "Use TLS or a loopback address. If the network is trusted, set allow_plaintext = true to dismiss this notice",
 		})
 	}
-	return append(all, toleratedFaults(c)...)
+	return all
 }

@@ -84,7 +84,6 @@ func tlsOptions(c *config.Config, log hclog.Logger) pki.Options {
 	https := &c.Listeners.HTTPSOptions
 	return pki.Options{
 		AnyClient: c.TLS.AnyClient, AllowTLS12: https.AllowTLS12, CipherSuites: https.CipherSuites, Server: c.Client == nil, Scope: scopeOf(c), Logger: log,
-		AllowReadableKey: toleratesKey(c, c.TLS.Key), AllowNoRole: toleratesNoRole(c),
 	}
 }
 
@@ -100,7 +99,6 @@ func openHTTPSCerts(c *config.Config, log hclog.Logger) (*pki.Certs, error) {
 	}
 	return pki.Open(pki.Paths(o.Own), pki.Identity{}, pki.Options{
 		HTTPSOnly: true, AnyClient: o.Own.CA == "", AllowTLS12: o.AllowTLS12, CipherSuites: o.CipherSuites, Logger: log.Named("tls"),
-		AllowReadableKey: toleratesKey(c, o.Own.Key),
 	})
 }
 

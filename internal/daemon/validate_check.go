@@ -165,11 +165,6 @@ func certificateFaults(c *config.Config) []error {
 	case c.TLS != nil:
 		node = pki.Paths{CA: c.TLS.CA, Cert: c.TLS.Cert, Key: c.TLS.Key}
 	}
-	for _, paths := range []*pki.Paths{&node, &https} {
-		if toleratesKey(c, paths.Key) {
-			paths.Key = ""
-		}
-	}
 	return slices.Concat(node.Faults(), https.Faults())
 }
 

@@ -137,35 +137,6 @@ func shareKey(t *testing.T, dir string) {
 // curlTLS sends a request with a client certificate.
 const curlTLS = "curl -sS --cacert /c/consul-agent-ca.pem --cert /c/dc1-server-consul-0.pem --key /c/" + serverKey + " "
 
-// Without an acl block, plain HTTP and DNS serve other machines until the cluster has ACLs.
-func TestTLSWithoutACLs(t *testing.T) {
-	needImage(t)
-	dir := securedServer(t, `client_addr = "0.0.0.0"`)
-	shareKey(t, dir)
-	container := []string{"--volume=" + dir + ":/c:ro", variant}
-	c := start(t, append(container, "agent", "-config-dir=/c")...)
-	address := inspect(t, c, ".NetworkSettings.IPAddress")
-	client := start(t, append(container, "agent", "-config-dir=/c", "-server=false", "-bootstrap=false", "-node=b", "-retry-join="+address)...)
-	const write = `curl -sS -X PUT "$(hostname -i):8500/v1/kv/k"`
-	const lookUp = `nslookup -type=a consul.service.consul. "$(hostname -i):8600" || true`
-	for _, node := range []string{c, client} {
-		await(t, "true", shell(node, write)...)
-		await(t, "consul.service.consul\nAddress: "+address, shell(node, lookUp)...)
-	}
-	for _, notice := range []string{"HTTP at 0.0.0.0 has no TLS", "other users can read the key"} {
-		await(t, notice, consul(c, "status")...)
-	}
-	refused(t, "readable only by its owner", once(append(container, "holdfast", "validate", "/c")...)...)
-
-	run(t, consul(c, "settings", "set", "acl.enabled", "true")...)
-	for _, node := range []string{c, client} {
-		await(t, "applies only to HTTPS", shell(node, write)...)
-		await(t, "REFUSED", shell(node, lookUp)...)
-		awaitLeader(t, node)
-		await(t, ":8300", shell(node, curlTLS+`--resolve "server.dc1.consul:8501:$(hostname -i)" https://server.dc1.consul:8501/v1/status/leader`)...)
-	}
-}
-
 // One server with TLS and default deny runs under each name in turn.
 func TestSecuredClusterUnderBothNames(t *testing.T) {
 	needImage(t)

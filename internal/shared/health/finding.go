@@ -70,7 +70,6 @@ const (
 	Certificate        Kind = "certificate"
 	Unenforced         Kind = "security_not_enforced"
 	Plaintext          Kind = "plaintext"
-	LaxCertificate     Kind = "lax_certificate"
 	Revoked            Kind = "certificates_revoked"
 	ReadableSecrets    Kind = "readable_secrets"
 	LenientDefault     Kind = "lenient_default"
@@ -163,7 +162,6 @@ var kinds = []kindInfo{
 	{LenientDefault, 0, "The cluster keeps a less secure or less compatible default of an earlier release"},
 	{ReadableSecrets, 0, "The cluster stores the secrets of tokens"},
 	{Plaintext, 0, "Other machines can reach a listener without TLS"},
-	{LaxCertificate, 0, "Other users can read the key of a certificate, or it names no server"},
 	{Revoked, 0, "Certificates of client nodes are revoked"},
 	{NotLocked, 0, "The program is not locked in memory"},
 	{UDPBlocked, 0, "UDP is blocked between the nodes"},
@@ -192,7 +190,7 @@ func (k Kind) Repairable() bool { return k.has(repairable) }
 // Advisory reports whether an engine's problem of this kind is only a notice. One team that fills its prefix, for example, must
 // not make the cluster degraded.
 func (k Kind) Advisory() bool {
-	return slices.Contains([]Kind{Placement, NotLocked, LenientDefault, ReadableSecrets, Revoked, CorruptionKept, PrefixQuota, Limited, UDPBlocked, DuplicateServer, Plaintext, LaxCertificate}, k)
+	return slices.Contains([]Kind{Placement, NotLocked, LenientDefault, ReadableSecrets, Revoked, CorruptionKept, PrefixQuota, Limited, UDPBlocked, DuplicateServer, Plaintext}, k)
 }
 
 // Finding is one problem and its remedy.

@@ -42,9 +42,8 @@ var Table = [traits]Row{
 		"Runs an engine with [Consul's defaults](configuration.md#consul-configuration-files), which `validate` also uses",
 	},
 	AcceptsExposure: {
-		"Listeners without TLS beyond loopback, a key that others can read, and a single server's certificate without a role",
-		"The listeners need `allow_plaintext`, and an `acl` block needs TLS on such a server port. The key and the certificate are refused",
-		"Configured listeners are [accepted and reported](#listeners-without-tls). So are the key and the certificate, [without default deny](#nodes-with-certificates)",
+		"Listeners without TLS beyond loopback", "Need `allow_plaintext`. An `acl` block needs TLS on such a server port",
+		"Are [accepted and reported](#listeners-without-tls) if the configuration calls for them",
 	},
 	AnnouncesStart: {"A started engine", "Logs its addresses", "Also logs `Consul agent running!`, which test libraries wait for"},
 	ConsulMetrics:  {"Metrics", "Holdfast's, without a prefix", "Also [Consul's key metrics](metrics.md#under-the-name-consul), with its prefix and quantiles"},

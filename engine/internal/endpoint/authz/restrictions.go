@@ -25,8 +25,6 @@ type Restrictions struct {
 	BlockedPaths []string
 	// WritesFrom are the networks that may send requests other than reads. If it is empty, all may.
 	WritesFrom []netip.Prefix
-	// HTTPUnlessACLs and DNSUnlessACLs serve plain HTTP and DNS to other machines only while the cluster has no ACLs.
-	HTTPUnlessACLs, DNSUnlessACLs bool
 	// FilterMaxCost is the average number of steps that ?filter may take per element; 0 selects the default.
 	FilterMaxCost int
 	// EnableDebug serves /debug/pprof/ even if ACLs are disabled.
@@ -68,11 +66,6 @@ func (g *Guard) Restrict(r *http.Request, relayedToDeny func(*http.Request) bool
 		return r, g.honorDeny(r.Context())
 	}
 	c := &g.Restrictions
-	if c.HTTPUnlessACLs && r.TLS == nil {
-		if err := AdmitPlaintext(r.Context(), g.Access, r.RemoteAddr); err != nil {
-			return r, err
-		}
-	}
 	fallback := c.ACL.Token(acl.TokenDefault)
 	if !c.ACL.Enabled && fallback == "" && len(c.BlockedPaths) == 0 && len(c.WritesFrom) == 0 {
 		return r, nil
@@ -98,26 +91,6 @@ func (g *Guard) Restrict(r *http.Request, relayedToDeny func(*http.Request) bool
 		r.Header.Set("X-Consul-Token", fallback)
 	}
 	return r, nil
-}
-
-var errPlaintext = fmt.Errorf("%w: the cluster has ACLs, but this node has no acl block, so client_addr applies only to HTTPS: "+
-	"use HTTPS, or set addresses.http or allow_plaintext", acl.ErrDenied)
-
-// AdmitPlaintext refuses a client on another machine, unless the cluster is known to have no ACLs.
-func AdmitPlaintext(ctx context.Context, access Access, client string) error {
-	enabled := func() bool {
-		on, _ := access.On()
-		return on
-	}
-	from, _ := netip.ParseAddrPort(client) // invalid for a request from within the process
-	if !from.IsValid() || from.Addr().IsLoopback() || !enabled() {
-		return nil
-	}
-	id, err := access.Who(ctx, "") // the node may learn only now that they are off
-	if err == nil && id != nil && enabled() {
-		return errPlaintext
-	}
-	return err
 }
 
 // ErrPermissiveCluster refuses the requests of a client node whose acl block is stricter than its servers.

@@ -34,8 +34,6 @@ type Config struct {
 	// Listen, if set, opens the only listener, for DNS over a stream.
 	Listen func(address string) (net.Listener, error)
 
-	// Admits, if set, decides whether the client at a host:port may query.
-	Admits func(ctx context.Context, client string) bool
 	// Ledger is charged for connections and queries. It may be nil.
 	Ledger *budget.Ledger
 	// Metrics counts the queries. It may be nil.
@@ -137,12 +135,7 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	defer s.consulTimer(query).Stop()
 	t := &turn{ctx: ctx, server: s, client: client}
 	defer t.end()
-	var m *dns.Msg
-	if s.cfg.Admits == nil || s.cfg.Admits(ctx, w.RemoteAddr().String()) {
-		m = s.respond(withTurn(ctx, t), query, w.RemoteAddr().Network())
-	} else {
-		m = new(dns.Msg).SetRcode(query, dns.RcodeRefused)
-	}
+	m := s.respond(withTurn(ctx, t), query, w.RemoteAddr().Network())
 	if !t.await(len(m.Answer) + len(m.Extra)) {
 		slot.Release()
 		s.counted[outcomeDropped].Add(1)

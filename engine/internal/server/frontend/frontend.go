@@ -106,8 +106,6 @@ type Frontend struct {
 	wan     *wan.Pool // nil without a WAN port
 	gossip  atomic.Pointer[gossip.Pool]
 	names   atomic.Pointer[dnsserver.Source]
-	// access is nil until ServeAPI.
-	access atomic.Pointer[httpapi.Access]
 	// explainer is nil until StartDNS, which may follow the first request.
 	explainer atomic.Pointer[dnsserver.Explainer]
 
@@ -198,9 +196,6 @@ func (f *Frontend) StartDNS(source dnsserver.Source) {
 	cfg := dnsserver.Config{
 		Options: o.DNS, Address: o.DNSAddress, Domain: o.Domain, Datacenter: o.Datacenter, Source: currentNames{f}, Logger: f.log.Named("dns"), Listen: o.ListenDNS,
 		Ledger: f.Budget(), Gate: f.admit.Gate(), Descriptors: capacity.OpenFiles(), Relays: o.Relays, Metrics: telemetry.Process(), Node: o.Node,
-	}
-	if o.Restrictions.DNSUnlessACLs {
-		cfg.Admits = f.admitsDNS
 	}
 	var closed []string
 	if o.DNSAddress != "" {

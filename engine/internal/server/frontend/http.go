@@ -23,7 +23,6 @@ import (
 // Call it only when requests can be served: a client whose connection is refused tries another node immediately.
 // After ServePending, it only replaces the handlers.
 func (f *Frontend) ServeAPI(cfg wiring.Config) error {
-	f.access.Store(new(httpapi.Access(cfg.Access)))
 	if h := f.handover; h != nil {
 		h.api = cfg
 		close(h.done)
