@@ -153,6 +153,7 @@ func TestResponsesCanBeSentBack(t *testing.T) {
 						t.Errorf("%s has changed %s from\n%s to\n%s", trip.write, trip.read, before, after)
 					}
 				}
+				c.expectResponse(server, "PUT /v1/txn", `[{"KV": {"Verb": "cas", "Key": "deleted", "ModifyIndex": 5}}]`, http.StatusBadRequest, "no Index")
 				c.expectResponse(server, "GET /v1/acl/auth-method/m", "", http.StatusOK, values[0])
 				c.expectResponse(server, "GET /v1/acl/auth-methods", "", http.StatusOK, values[0])
 				c.expectResponse(server, "GET /v1/health/service/db?filter=Service.Meta+is+empty", "", http.StatusOK, values[1])

@@ -80,6 +80,8 @@ func (e *Endpoints) Txn(w http.ResponseWriter, r *http.Request, p *request.Param
 		switch most := e.guard.Restrictions.ValueLimit(); {
 		case int64(len(o.KV.Value)) > most:
 			return request.Error(http.StatusRequestEntityTooLarge, fmt.Sprintf("Value for key %q is too large (%d > %d bytes)", o.KV.Key, len(o.KV.Value), most))
+		case (verb == kv.VerbCAS || verb == kv.VerbDeleteCAS) && o.KV.Index == 0 && o.KV.ModifyIndex != 0 && e.node.ExactRules():
+			return request.BadRequest("operation %d has a ModifyIndex but no Index: set Index to the one that the key must have", i)
 		case verb == 0:
 			refused.Errors = append(refused.Errors, kv.TxnError{Op: i, What: fmt.Sprintf("unknown KV verb %q", o.KV.Verb)})
 		case o.KV.Key == "" && verb != kv.VerbGetTree && verb != kv.VerbDeleteTree:
