@@ -156,7 +156,7 @@ func (r recipe) config() v1.Config {
 		Cmd:        []string{"agent", "-dev", "-client", "0.0.0.0"},
 		Volumes:    map[string]struct{}{"/consul/data": {}},
 		ExposedPorts: map[string]struct{}{
-			"8300/tcp": {}, "8300/udp": {}, "8301/tcp": {}, "8301/udp": {}, "8500/tcp": {}, "8600/tcp": {}, "8600/udp": {},
+			"8300/tcp": {}, "8300/udp": {}, "8301/tcp": {}, "8301/udp": {}, "8302/tcp": {}, "8500/tcp": {}, "8600/tcp": {}, "8600/udp": {},
 		},
 		Labels: map[string]string{
 			"org.opencontainers.image.title":    "Holdfast",
