@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/pasttime"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/timearg"
 )
 
 var kvRestoreCommand = command.Command{
@@ -109,7 +109,7 @@ func (o *kvRestore) point(prefix string) (api.KVRestorePoint, error) {
 
 // setTime gives a point the value of -at.
 func setTime(p *api.KVRestorePoint, at string) error {
-	parsed, err := pasttime.Parse(at, time.Local)
+	parsed, err := timearg.Parse(at, time.Local)
 	if err != nil {
 		return command.Usage("-at %q: %v", at, err)
 	}

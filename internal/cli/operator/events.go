@@ -15,8 +15,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/pasttime"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/timearg"
 )
 
 var eventsCommand = command.Command{
@@ -57,8 +57,8 @@ them. To fire a user event, see holdfast event.
 // pastTime returns the parser of a flag whose value is a time, or a duration before now.
 func pastTime(at *time.Time) func(string) error {
 	return func(text string) error {
-		parsed, err := pasttime.Parse(text, time.Local)
-		if errors.Is(err, pasttime.ErrZero) { // no bound
+		parsed, err := timearg.Parse(text, time.Local)
+		if errors.Is(err, timearg.ErrZero) { // no bound
 			return nil
 		}
 		if err == nil {

@@ -1,8 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package pasttime parses the times that users give to commands: as they type them, and as Holdfast and other programs print them.
-package pasttime
+// Package timearg parses the times that users give to commands: as they type them, and as Holdfast and other programs print them.
+package timearg
 
 import (
 	"errors"
