@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -90,9 +91,25 @@ func (g *Guard) identityIn(ctx context.Context, p *request.Params, secret string
 		return nil, err
 	}
 	_, allows := g.Access.On()
-	name := strings.ToLower(p.Datacenter)
-	authority, _ := g.authorities.LoadOrStore(name, &acl.Authority{Datacenter: name})
-	return authority.(*acl.Authority).Resolve(state.All, secret, allows) //nolint:forcetypeassert // the map holds only this type
+	return g.authorities.of(strings.ToLower(p.Datacenter)).Resolve(state.All, secret, allows)
+}
+
+// remoteAuthorities has an authority for each other datacenter that has been called. The zero value is ready for use.
+type remoteAuthorities struct {
+	mu     sync.Mutex
+	byName map[string]*acl.Authority
+}
+
+func (a *remoteAuthorities) of(datacenter string) *acl.Authority {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.byName == nil {
+		a.byName = map[string]*acl.Authority{}
+	}
+	if a.byName[datacenter] == nil {
+		a.byName[datacenter] = &acl.Authority{Datacenter: datacenter}
+	}
+	return a.byName[datacenter]
 }
 
 // reauthorizing discards the response to a request that is no longer authorized when the response starts.

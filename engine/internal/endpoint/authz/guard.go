@@ -13,7 +13,6 @@ import (
 	"fmt"
 	"slices"
 	"strings"
-	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
@@ -61,7 +60,7 @@ type Guard struct {
 	backend     Backend
 	audit       audit
 	revocations revocation.Watcher[watchKey]
-	authorities sync.Map // *acl.Authority by remote datacenter
+	authorities remoteAuthorities
 
 	// These are nil if the node lacks them.
 	services   *localstate.Agent
