@@ -111,11 +111,11 @@ func TestListsEqualListsFromScratch(t *testing.T) {
 			}
 			for _, token := range random.Perm(len(tokens)) {
 				source := fixedSource{All: states[max(step-random.IntN(6)/4*2, 0)], ID: tokens[token]}
-				nodes := []*Endpoints{{source: source, cache: cache}}
+				nodes := []*Endpoints{{node: new(request.Node), source: source, cache: cache}}
 				if token == 0 && route.rest == "web" {
-					nodes = append(nodes, &Endpoints{views: view.at(source.All), cache: cache})
+					nodes = append(nodes, &Endpoints{node: new(request.Node), views: view.at(source.All), cache: cache})
 				}
-				want := route.read(t, &Endpoints{source: source}, query, 0)
+				want := route.read(t, &Endpoints{node: new(request.Node), source: source}, query, 0)
 				for _, e := range nodes {
 					if got := route.read(t, e, query, 0); got != want {
 						t.Fatalf("seed %d, step %d, token %d: %s?%s\n got %s\nwant %s", seed, step, token, route.name, query, got, want)
@@ -140,10 +140,10 @@ func TestWorkFollowsTheChange(t *testing.T) {
 				return func() {
 					for _, query := range route.queries()[:3] {
 						for _, id := range tokens[:3] {
-							route.read(t, &Endpoints{source: fixedSource{All: catalog.Catalog(), ID: id}, cache: cache}, query, 0)
+							route.read(t, &Endpoints{node: new(request.Node), source: fixedSource{All: catalog.Catalog(), ID: id}, cache: cache}, query, 0)
 						}
 						if route.rest == "web" {
-							route.read(t, &Endpoints{views: view.at(catalog.Catalog()), cache: cache}, query, 0)
+							route.read(t, &Endpoints{node: new(request.Node), views: view.at(catalog.Catalog()), cache: cache}, query, 0)
 						}
 					}
 				}
@@ -157,7 +157,7 @@ func TestEquivalentTokensShareASight(t *testing.T) {
 	catalog := liststest.New(t, 4)
 	tokens := catalog.Tokens()
 	readers := []*acl.Identity{tokens[2], tokens[4]}
-	e := &Endpoints{cache: memo.New(memo.Config{})}
+	e := &Endpoints{node: new(request.Node), cache: memo.New(memo.Config{})}
 	sights := map[lists.Rules]bool{}
 	for node := range 4 {
 		catalog.Replace(node)
@@ -179,7 +179,7 @@ func TestEquivalentTokensShareASight(t *testing.T) {
 // It fails if choose does not repeat a failed update with the whole list.
 func TestCostOfAFilterIsAveragedOverTheList(t *testing.T) {
 	catalog := liststest.New(t, 50)
-	e := &Endpoints{source: machine{catalog.StateMachine}, cache: memo.New(memo.Config{})}
+	e := &Endpoints{node: new(request.Node), source: machine{catalog.StateMachine}, cache: memo.New(memo.Config{})}
 	route := listRoute{serve: (*Endpoints).Services}
 	query := "filter=" + url.QueryEscape(`"v1" in ServiceTags`)
 	route.read(t, e, query, 2)
@@ -202,7 +202,7 @@ func TestCacheRetainsNoIdentity(t *testing.T) {
 	for _, route := range listRoutes {
 		read := func() (string, weak.Pointer[acl.Identity]) {
 			id := catalog.Tokens()[2]
-			e := &Endpoints{cache: cache, source: fixedSource{All: catalog.Catalog(), ID: id}}
+			e := &Endpoints{node: new(request.Node), cache: cache, source: fixedSource{All: catalog.Catalog(), ID: id}}
 			return route.read(t, e, "", 0), weak.Make(id)
 		}
 		want, id := read()

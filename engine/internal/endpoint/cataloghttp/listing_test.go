@@ -41,7 +41,7 @@ func TestOnlyChangesAreDecoded(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	e := &Endpoints{source: m, cache: memo.New(memo.Config{})}
+	e := &Endpoints{node: new(request.Node), source: m, cache: memo.New(memo.Config{})}
 	read := func(passing bool) (decoded []string) {
 		t.Helper()
 		l := &listing[string]{passing: passing, decode: func(rows *kv.Instance) string {
@@ -75,7 +75,7 @@ func TestStandInIsNotServedAfterRaise(t *testing.T) {
 	if _, err := replicated.Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpLevel, Index: kv.LatestLevel()})); err != nil {
 		t.Fatal(err)
 	}
-	e := &Endpoints{cache: memo.New(memo.Config{})}
+	e := &Endpoints{node: new(request.Node), cache: memo.New(memo.Config{})}
 	for i, m := range []machine{standIn, replicated} {
 		name := fmt.Sprint("name", i)
 		cmd, err := kv.Register(&api.CatalogRegistration{

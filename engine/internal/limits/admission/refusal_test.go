@@ -25,6 +25,7 @@ func TestEveryRefusalPassesAnExchange(t *testing.T) {
 		"internal/endpoint/agenthttp/service.go",       // 429 is a warning about health
 		"internal/endpoint/operatorhttp/autopilot.go",  // the same
 		"internal/peer/relay/relay.go",                 // runs in an exchange, and copies what a server has recorded
+		"internal/peer/relay/send.go",                  // reads the status of a server
 		"internal/peer/relay/upgrade.go",               // repeats what a server has recorded
 		"internal/server/clientnode/catalog.go",        // reads the status of a server
 		"internal/server/fastpath/conn.go",             // calls Conn.Rejected
