@@ -1,5 +1,5 @@
 # The archives and packages of a release. Run `make package`: scripts/package.sh sets the environment
-# variables and generates the files in bin/package/files. See docs/reference/releases.md.
+# variables and generates the files in bin/package/files. See contributing/releases.md.
 version: 2
 project_name: terraform-provider-holdfast
 dist: bin/package/dist

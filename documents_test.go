@@ -16,7 +16,7 @@ import (
 
 var (
 	link     = regexp.MustCompile(`\]\(([^)\s#]*)(#[^)\s]+)?[^)]*\)`)
-	repoPath = regexp.MustCompile("`((?:\\.ci|docs|engine|examples|hostagent|internal|scripts|templates|test|tools)/[\\w./-]+)`")
+	repoPath = regexp.MustCompile("`((?:\\.ci|contributing|docs|engine|examples|hostagent|internal|scripts|templates|test|tools)/[\\w./-]+)`")
 	testName = regexp.MustCompile("`(\\w+)\\.((?:Test|Fuzz|Benchmark)\\w+)")
 	makes    = regexp.MustCompile("(?m)(?:`|^\\$ )make ([a-z][a-z-]*)")
 	target   = regexp.MustCompile(`(?m)^([a-z][a-z -]*):`)
@@ -48,7 +48,7 @@ func TestDocuments(t *testing.T) {
 	}
 	for _, name := range slices.Sorted(maps.Keys(documents)) {
 		text := documents[name]
-		if strings.HasPrefix(name, "docs/") && !found[name] {
+		if (strings.HasPrefix(name, "docs/") || strings.HasPrefix(name, "contributing/")) && !found[name] {
 			t.Errorf("%s is not reachable by links from README.md", name)
 		}
 		for _, m := range link.FindAllStringSubmatch(text, -1) {
@@ -93,7 +93,7 @@ func TestRegistryPages(t *testing.T) {
 			t.Errorf("%s has %d bytes, and the Registry shows only %d", name, len(text), maxSize)
 		}
 		if name != "docs/index.md" && !frontMatter.MatchString(text) {
-			t.Errorf("%s does not start with a page_title and a subcategory: add it to a guide's template, or else to scripts/docs.sh", name)
+			t.Errorf("%s does not start with a page_title and a subcategory: add it to a guide, or else to scripts/docs.sh", name)
 		}
 		for _, m := range link.FindAllStringSubmatch(text, -1) {
 			to := linked(name, m[1])

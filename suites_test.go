@@ -36,7 +36,7 @@ func TestSuites(t *testing.T) {
 			for _, m := range selection.FindAllStringSubmatch(code, -1) {
 				// The two literal patterns select no test, and all acceptance tests by Terraform's naming convention.
 				if !strings.HasPrefix(m[1], "'$(") && m[1] != "'^$$'" && m[1] != "'^TestAcc[A-Z]'" {
-					t.Errorf("%s names tests in %q: declare a suite, as docs/reference/testing.md describes", path, m[0])
+					t.Errorf("%s names tests in %q: declare a suite, as contributing/testing.md describes", path, m[0])
 				}
 			}
 		}

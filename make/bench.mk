@@ -1,4 +1,4 @@
-# Benchmarks: docs/reference/benchmarks.md.
+# Benchmarks: contributing/benchmarks.md.
 
 FIGURES := $(BIN)/figures
 

@@ -1,4 +1,4 @@
-# Targets that build, sign and check a release: docs/reference/releases.md. GNUmakefile includes this file.
+# Targets that build, sign and check a release: contributing/releases.md. GNUmakefile includes this file.
 
 # Commands that print the path of a tool, and install it first if necessary.
 FIND_GORELEASER := $(TOOL) goreleaser 2.11.2

@@ -1,4 +1,4 @@
-# The targets that run tests: docs/reference/testing.md. tiers.mk groups them into suites, and decides when each runs.
+# The targets that run tests: contributing/testing.md. tiers.mk groups them into suites, and decides when each runs.
 
 # Tests run without go vet, which the linter includes. Their output goes through REPORT, which prints
 # results and failures, and adds skipped tests to SKIPPED.

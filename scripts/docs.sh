@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Generates the pages in docs/ that the Terraform Registry renders, from the provider's
 # schema, templates/ and examples/. With --check, it only reports outdated pages.
-# Other pages in docs/ are not touched. Nothing is downloaded: an installed terraform
+# The guides and other pages are not touched. Nothing is downloaded: an installed terraform
 # exports the schema, using the dev_overrides in $TF_CLI_CONFIG_FILE, and
 # tfplugindocs reads it from a file.
 # usage: docs.sh [--check] TERRAFORM TFPLUGINDOCS
@@ -22,12 +22,10 @@ cp "$root/examples/provider/provider.tf" "$work/schema/"
 # Work in a copy, because examples/ may hold a cluster and --check must change nothing.
 cp -r "$root/templates" "$work/provider/"
 cp -r "$root"/examples/{provider,resources,data-sources,ephemeral-resources,modules} "$work/provider/examples/"
-mkdir "$work/provider/examples/drift-check"
-cp "$root"/examples/drift-check/*.tf "$work/provider/examples/drift-check/"
 "$tfplugindocs" generate --provider-dir "$work/provider" --provider-name holdfast \
   --providers-schema "$work/schema.json" >"$work/log" 2>&1 || { cat "$work/log" >&2; exit 1; }
 
-# subcategory prints the group of a resource or data source in the registry's navigation. A guide's template names its own.
+# subcategory prints the group of a resource or data source in the registry's navigation. A guide names its own.
 subcategory() {
   case ${1##*/} in
     acl_*) echo ACLs ;;
@@ -36,13 +34,13 @@ subcategory() {
     kv*.md) echo Keys ;;
   esac
 }
-find "$work/provider/docs" -name '*.md' -not -path '*/guides/*' | while read -r page; do
+find "$work/provider/docs" -name '*.md' | while read -r page; do
   awk -v kv="$work/provider/docs/resources/kv.md" -v subcategory="$(subcategory "$page")" -f "$root/scripts/docs-abridge.awk" "$page" >"$work/page"
   cp "$work/page" "$page"
 done
 
-# The pages that the registry renders. Nothing else in docs/ is compared, written or removed.
-rendered=(index.md data-sources ephemeral-resources functions guides resources)
+# The generated pages. Nothing else in docs/ is compared, written or removed.
+rendered=(index.md data-sources ephemeral-resources functions resources)
 
 if [ -n "$check" ]; then
   mkdir "$work/docs"

@@ -1,4 +1,4 @@
-# See docs/reference/releases.md.
+# See contributing/releases.md.
 name: Release
 
 on:

@@ -30,21 +30,24 @@ func TestEverythingIsOnAPage(t *testing.T) {
 	sinkKey := regexp.MustCompile(`^[a-z]+(?:-[a-z]+)+$`)
 	program := []string{"../../engine", "../../hostagent", "../../internal"}
 	for _, tc := range []struct {
-		page string
+		page string // or several, separated by spaces
 		what string
 		all  []string
 	}{
 		{"configuration.md", "key", fields(reflect.TypeFor[config.File](), "agent")},
 		{"configuration.md", "key of logs.yaml", literals(t, sinkKey, "../../hostagent/logs/decode.go")},
 		{"configuration.md", "variable", literals(t, variable, program...)},
-		{"testing.md", "target", checks(t)},
-		{"testing.md", "variable", literals(t, variable, "../../test")},
-		{"formats.md", "format", literals(t, magic, program...)},
+		{"../../contributing/testing.md", "target", checks(t)},
+		{"../../contributing/testing.md", "variable", literals(t, variable, "../../test")},
+		{"../../contributing/formats.md", "format", literals(t, magic, program...)},
 		{"performance.md", "figure of README.md", regexp.MustCompile(`\b[\d.]+ m?s\b`).FindAllString(read(t, "../../README.md"), -1)},
 		{"node-spec.md", "field", fields(reflect.TypeFor[agentapi.Spec]())},
-		{"http-api.md", "path", literals(t, route, "../../engine/internal/endpoint/routes/router.go", "../../engine/internal/endpoint/routes/table.go", "../../hostagent/agentapi/handler.go")},
+		{"api-keys.md api-services.md api-cluster.md api-status.md acl.md console.md", "path", literals(t, route, "../../engine/internal/endpoint/routes/router.go", "../../engine/internal/endpoint/routes/table.go", "../../hostagent/agentapi/handler.go")},
 	} {
-		text := read(t, tc.page)
+		var text string
+		for page := range strings.FieldsSeq(tc.page) {
+			text += read(t, page)
+		}
 		if len(tc.all) == 0 {
 			t.Errorf("%s: no %s was found in the code", tc.page, tc.what)
 		}

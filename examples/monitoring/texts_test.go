@@ -33,10 +33,10 @@ type text struct {
 type link struct{ title, target string }
 
 var (
-	diskHangs   = link{"A disk hangs", "guides/operations.md#a-disk-hangs"}
-	nodeDown    = link{"A node is down", "guides/operations.md#a-node-is-down"}
-	noLeader    = link{"There is no leader", "guides/operations.md#there-is-no-leader"}
-	fileCorrupt = link{"A file is corrupt", "guides/operations.md#a-file-is-corrupt"}
+	diskHangs   = link{"A disk hangs", "guides/repair.md#a-disk-hangs"}
+	nodeDown    = link{"A node is down", "guides/repair.md#a-node-is-down"}
+	noLeader    = link{"There is no leader", "guides/repair.md#there-is-no-leader"}
+	fileCorrupt = link{"A file is corrupt", "guides/damaged-data.md#a-file-is-corrupt"}
 	findLoad    = link{"Find the client that causes load", "guides/operations.md#find-the-client-that-causes-load"}
 	sizing      = link{"Sizing", "guides/production.md#sizing"}
 	rotation    = link{"Rotate certificates", "guides/tls.md#rotate-certificates"}
@@ -68,7 +68,7 @@ var texts = map[string]text{
 	},
 	"HoldfastSideUnhealthy": {
 		"The side disk is full, read-only, stalled or missing, so the log cannot fail over. Writes continue. After a crash, the engine may need that disk to start.",
-		health.SideUnhealthy, health.RemedySideUnhealthy, link{"A side disk is lost", "guides/operations.md#a-side-disk-is-lost"},
+		health.SideUnhealthy, health.RemedySideUnhealthy, link{"A side disk is lost", "guides/repair.md#a-side-disk-is-lost"},
 	},
 	"HoldfastSideNotArmed": {
 		"The side disk is healthy, but the log would not fail over. Usually, storage.wal_failover.unhealthy_op_threshold exceeds storage.max_sync_duration.",
@@ -182,7 +182,7 @@ var texts = map[string]text{
 	},
 	"HoldfastReplicasDiffer": {
 		"Servers have different data at the same index. One that differs from the majority has stopped serving and voting. Without a majority, all keep serving.",
-		health.Diverged, "", link{"A server has different data", "guides/operations.md#a-server-has-different-data"},
+		health.Diverged, "", link{"A server has different data", "guides/damaged-data.md#a-server-has-different-data"},
 	},
 	"HoldfastFileCorrupt": {
 		"A server has a corrupt file, and has not repaired it for five minutes. The quorum cannot rely on it.",
@@ -194,11 +194,11 @@ var texts = map[string]text{
 	},
 	"HoldfastLogCorrupt": {
 		"A part of the raft log was read back with a wrong checksum. The engine still serves correct data from memory. A repair ends the alert.",
-		health.LogCorrupt, health.RemedyLogCorrupt, link{"A disk is lost", "guides/operations.md#a-disk-is-lost"},
+		health.LogCorrupt, health.RemedyLogCorrupt, link{"A disk is lost", "guides/repair.md#a-disk-is-lost"},
 	},
 	"HoldfastLogDiverged": {
 		"A follower received entries that differ from those that the leader wrote. If all followers report it, the faulty memory or network card is the leader's.",
-		health.LogCorrupt, health.RemedyLogCorrupt, link{"Replace a store", "guides/operations.md#replace-a-store"},
+		health.LogCorrupt, health.RemedyLogCorrupt, link{"Replace a store", "guides/damaged-data.md#replace-a-store"},
 	},
 	"HoldfastLogLinesDropped": {
 		"A log sink did not accept lines fast enough, and the engine does not wait for it.", "",

@@ -52,11 +52,11 @@ type listing map[string]bool
 // readListing reads the table, whose last column is the reason.
 func readListing(t *testing.T) listing {
 	t.Helper()
-	page, err := os.ReadFile("../../docs/reference/http-api.md")
+	page, err := os.ReadFile("../../docs/reference/consul-differences.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "### Differences in definitions\n")
+	_, section, _ := strings.Cut(string(page), "## Differences in definitions\n")
 	_, table, _ := strings.Cut(section, "|---|---|---|\n")
 	table, _, _ = strings.Cut(table, "\n\n")
 	rows := listing{}

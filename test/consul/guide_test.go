@@ -23,7 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-const guidePath = "../../templates/guides/migrate-from-consul.md.tmpl"
+const guidePath = "../../docs/guides/migrate-from-consul.md"
 
 var consoleBlockRE = regexp.MustCompile("(?s)```console\n(.*?)```")
 

@@ -83,11 +83,11 @@ func isKnown(d difference, old bool) bool {
 }
 
 func TestDifferencesAreDocumented(t *testing.T) {
-	page, err := os.ReadFile("../../docs/reference/http-api.md")
+	page, err := os.ReadFile("../../docs/reference/consul-differences.md")
 	if err != nil {
 		t.Fatal(err)
 	}
-	_, section, _ := strings.Cut(string(page), "## What differs from Consul")
+	_, section, _ := strings.Cut(string(page), "# What differs from Consul")
 	require := func(phrase string) {
 		if !strings.Contains(section, phrase) {
 			t.Errorf("the reference lacks %q", phrase)

@@ -13,12 +13,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
-// This file follows the sections of the guide to operations that diagnose or repair a failure.
+// This file follows the sections of the guides that diagnose or repair a failure.
 
 var (
-	inspectNode       = toRun(guide("operations"), "agent/v1/status")
-	resetServer       = toRun(guide("operations"), "operator reset-server")
-	acceptJournalLoss = toRun(guide("operations"), "accept-journal-loss")
+	inspectNode       = toRun(guide("repair"), "agent/v1/status")
+	resetServer       = toRun(guide("damaged-data"), "operator reset-server")
+	acceptJournalLoss = toRun(guide("repair"), "accept-journal-loss")
 )
 
 const withSideDisks = threeServers + `wal_failover = { mode = "side-disk" }`

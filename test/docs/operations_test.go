@@ -16,8 +16,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// procedures has the function that follows each section of the guide to operations, and each procedure of the guide to
-// upgrades.
+// procedures has the function that follows each section of the guides to operations, repairs and damaged data, and each
+// procedure of the guide to upgrades.
 var procedures = map[string]func(*operator){
 	"Check cluster health":             checkHealth,
 	"Health and findings":              readFindings,
@@ -60,6 +60,8 @@ var upgradeProcedures = []string{"Upgrade", "Pin the version", "Downgrade"}
 func quotedCommands(t *testing.T) map[string][]string {
 	t.Helper()
 	sections := commandsBySection(t, guide("operations"))
+	maps.Copy(sections, commandsBySection(t, guide("repair")))
+	maps.Copy(sections, commandsBySection(t, guide("damaged-data")))
 	for title, commands := range commandsBySection(t, guide("upgrades")) {
 		if slices.Contains(upgradeProcedures, title) {
 			sections[title] = commands

@@ -24,8 +24,8 @@ type block struct {
 	text     string
 }
 
-// guide returns the path of a guide's source.
-func guide(name string) string { return "templates/guides/" + name + ".md.tmpl" }
+// guide returns the path of a guide.
+func guide(name string) string { return "docs/guides/" + name + ".md" }
 
 func readFile(t *testing.T, path string) string {
 	t.Helper()

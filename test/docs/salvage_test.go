@@ -6,9 +6,9 @@
 package docs
 
 var (
-	salvage           = toRun(guide("operations"), "snapshot salvage /srv/holdfast/data1/store salvaged.snap")
-	salvageLostWrites = toRun(guide("operations"), "store lost.snap")
-	restoreLostWrites = toRun(guide("operations"), "-from-snapshot lost.snap")
+	salvage           = toRun(guide("damaged-data"), "snapshot salvage /srv/holdfast/data1/store salvaged.snap")
+	salvageLostWrites = toRun(guide("damaged-data"), "store lost.snap")
+	restoreLostWrites = toRun(guide("damaged-data"), "-from-snapshot lost.snap")
 )
 
 func salvageStore(o *operator) {

@@ -210,7 +210,7 @@ func TestEveryPartRunsByDefaultAndIsDocumented(t *testing.T) {
 	if err != nil || len(selected) != len(parts()) {
 		t.Errorf("%d of %d parts are selected: %v", len(selected), len(parts()), err)
 	}
-	page, err := os.ReadFile(filepath.Join(repository, "docs/reference/benchmarks.md"))
+	page, err := os.ReadFile(filepath.Join(repository, "contributing/benchmarks.md"))
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -89,7 +89,7 @@ func renderPart(p part, rec record) string {
 		case !rec.has(st.name):
 			missing++
 		case len(rec.Steps[st.name]) == 0:
-			paragraphs = append(paragraphs, fmt.Sprintf("The measurement `%s` is left out, because %d of its runs were [rejected](benchmarks.md#updating-the-figures). In the first of them, %s.",
+			paragraphs = append(paragraphs, fmt.Sprintf("The measurement `%s` is left out, because %d of its runs were [rejected](../../contributing/benchmarks.md#updating-the-figures). In the first of them, %s.",
 				st.name, len(rejected), rejected[0]))
 		default:
 			repeated += len(rejected)

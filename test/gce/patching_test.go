@@ -21,7 +21,7 @@ import (
 // patched returns the guide's example for a day. In place of apt-get, it marks the boot during which it ran.
 func patched(t *testing.T, day string) string {
 	t.Helper()
-	guide, err := os.ReadFile("../../templates/guides/operations.md.tmpl")
+	guide, err := os.ReadFile("../../docs/guides/operations.md")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -190,7 +190,7 @@ func (d driftCheck) send(client *ssh.Client, request string) string {
 
 // permissionsIn returns the permissions in the table of a guide.
 func (d driftCheck) permissionsIn(guide string) (all []string) {
-	text := strings.ReplaceAll(d.source("templates/guides/"+guide+".md.tmpl"), "`", "")
+	text := strings.ReplaceAll(d.source("docs/guides/"+guide+".md"), "`", "")
 	for _, row := range regexp.MustCompile(`(?m)^\| (compute\..*) \| (.*) \|$`).FindAllStringSubmatch(text, -1) {
 		for resource := range strings.SplitSeq(row[1], ", ") {
 			for verb := range strings.SplitSeq(row[2], ", ") {

@@ -63,7 +63,7 @@ func (r *Policy) Schema(_ context.Context, _ resource.SchemaRequest, resp *resou
 				MarkdownDescription: "Rules in HCL or JSON, for `key`, `session`, `service`, `node`, `agent`, `enroll`, `event` and `query`, each also with `_prefix`, " +
 					"and for `acl`, `operator` and `keyring`. The cluster setting `acl.default_policy` applies to requests that no rule " +
 					"matches. See the [required permissions]" +
-					"(https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/docs/reference/http-api.md#required-permissions).",
+					"(https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/docs/reference/acl.md#required-permissions).",
 			},
 		}),
 	}

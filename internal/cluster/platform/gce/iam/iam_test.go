@@ -56,7 +56,7 @@ func TestEveryCallIsListed(t *testing.T) {
 }
 
 func TestGuideListsEveryPermission(t *testing.T) {
-	guide := read(t, filepath.Join(root, "templates/guides/gce.md.tmpl"))
+	guide := read(t, filepath.Join(root, "docs/guides/gce.md"))
 	_, section, _ := strings.Cut(guide, "\n## Permissions\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	var listed []Permission
