@@ -23,11 +23,11 @@ var notRun = map[ref]string{
 	{"README.md", "git clone"}:                          "clones from GitHub, and make test would run this test again",
 	{"README.md", "engine -dev"}:                        "listens on Consul's default ports: image.TestDefaultCommand runs -dev in a container",
 	{guide("tutorial"), "make build"}:                   "make testdocs builds, and newShell sets PATH and an empty directory",
-	{guide("install"), "gpg --verify"}:                  "needs release files: packages.TestSignature and TestRegistryRules",
-	{guide("install"), "mirror="}:                       "needs release files: packages.TestCluster",
-	{guide("install"), "apt install"}:                   "needs release files and root: packages.TestDeb and TestRPM",
-	{guide("install"), "go install"}:                    "compiles both binaries: packages.TestInstallFromGit",
-	{guide("install"), "insteadOf"}:                     "compiles both binaries: packages.TestInstallFromGit",
+	{releaseFiles, "gpg --verify"}:                      "needs release files: packages.TestSignature and TestRegistryRules",
+	{releaseFiles, "mirror="}:                           "needs release files: packages.TestCluster",
+	{releaseFiles, "apt install"}:                       "needs release files and root: packages.TestDeb and TestRPM",
+	{releaseFiles, "go install"}:                        "compiles both binaries: packages.TestInstallFromGit",
+	{releaseFiles, "insteadOf"}:                         "compiles both binaries: packages.TestInstallFromGit",
 	{guide("install"), "git clone"}:                     "compiles both binaries: packages.TestInstallFromGit",
 	{guide("containers"), "docker run"}:                 "needs Docker and a registry: packages.TestRehearsal uses Podman",
 	{guide("containers"), "docker load"}:                "needs Docker: image.TestDefaultCommand uses Podman",
@@ -55,6 +55,8 @@ var notRun = map[ref]string{
 	{guide("tls"), "export-pkcs12"}:                     "needs root on a dedicated host: certs.TestExportPKCS12",
 	{guide("tls"), "tls revoke web-7"}:                  "the script acl.txtar of the command line runs it",
 }
+
+const releaseFiles = "docs/reference/release-files.md"
 
 const needsConsulNodes = "needs the machines of a Consul cluster: consul.TestMigrationGuide"
 
@@ -101,7 +103,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// pages returns the README, the guides and the examples' READMEs.
+// pages returns the README, the guides, the examples' READMEs and the page on a release's files.
 func pages(t *testing.T) []string {
 	t.Helper()
 	tree := os.DirFS(root)
@@ -123,7 +125,7 @@ func pages(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return append(all, "README.md")
+	return append(all, "README.md", releaseFiles)
 }
 
 func TestEveryBlockIsListed(t *testing.T) {

@@ -53,7 +53,7 @@ var (
 	quotedCommand = regexp.MustCompile("`((?:sudo )?(?:holdfast|terraform) [^`]+)`")
 )
 
-// upgradeProcedures are the sections of the guide to upgrades that are procedures. The others are notes on releases.
+// upgradeProcedures are the sections of the guide to upgrades that are procedures. The others are for reference.
 var upgradeProcedures = []string{"Upgrade", "Pin the version", "Downgrade"}
 
 // quotedCommands returns the commands that each procedure quotes in its sentences, by heading.
