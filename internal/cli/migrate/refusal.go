@@ -93,7 +93,7 @@ func (r *runner) refusal() error {
 	case len(r.report.Unsupported) > 0 && !r.SkipUnsupported:
 		return refuse(ErrUnsupported, r.report.Unsupported, "Change it in the source, or use -skip-unsupported to leave it behind.")
 	case len(withheld) > 0:
-		return refuse(ErrNoReceipt, withheld, "Check both addresses. Releases before 0.3.0 kept no such record. Omit -prune, or review a dry run with -prune-uncopied.")
+		return refuse(ErrNoReceipt, withheld, "Check both addresses. Omit -prune, or review a dry run with -prune-uncopied.")
 	}
 	return nil
 }

@@ -25,7 +25,7 @@ type peer struct {
 func connect(ctx context.Context, endpoint *peernet.Endpoint, s contract.Server, from uint64, progress func()) (*peer, error) {
 	conn, err := endpoint.Dial(ctx, peernet.Peer{ID: s.Name, Addr: s.Address}, peernet.KindRefill)
 	if errors.Is(err, peernet.ErrRejected) {
-		return nil, fmt.Errorf("node %s supplies no entries, as is normal for versions before 0.4.0: %w", s.Name, err)
+		return nil, fmt.Errorf("node %s supplies no entries: %w", s.Name, err)
 	}
 	if err != nil {
 		return nil, fmt.Errorf("node %s: %w", s.Name, err)
