@@ -63,6 +63,7 @@ elif [ "${1:-}" = docs ]; then
   need dig bind9-dnsutils
   need jq jq
   need openssl openssl
+  need systemd-analyze systemd
 elif [ "${1:-}" = balancer ]; then
   need haproxy haproxy
 elif [ "${1:-}" = vm ]; then

@@ -28,21 +28,40 @@ import (
 
 var update = flag.Bool("update", false, "write the generated parts of the pages")
 
+// A generatedPart is the text between two markers of a page.
+type generatedPart struct {
+	page, name string
+	text       func(*testing.T) string
+}
+
+// example is the part of a guide that shows a Terraform file.
+func example(guide, file string) generatedPart {
+	return generatedPart{"../guides/" + guide + ".md", file, func(t *testing.T) string {
+		t.Helper()
+		return "```terraform\n" + strings.TrimSpace(read(t, "../../"+file)) + "\n```"
+	}}
+}
+
 // TestGenerated checks that the generated parts of the pages are up to date. It fails if a setting's default changes or
 // a generated part is edited.
 //
 //holdfast:suite generate
 func TestGenerated(t *testing.T) {
-	for _, part := range []struct {
-		page, name string
-		text       func(*testing.T) string
-	}{
+	for _, part := range []generatedPart{
 		{"cli.md", "commands", commands},
 		{"settings.md", "settings", settings},
 		{"metrics.md", "metrics", metrics},
 		{"consul-api.md", "endpoints", consulEndpoints},
 		{"consul-profile.md", "traits", traits},
 		{"consul-profile.md", "deviations", deviations},
+		example("drift", "examples/drift-check/health.tf"),
+		example("gce", "examples/modules/gce/examples/application/main.tf"),
+		example("gce", "examples/modules/gce/examples/application/app.tf"),
+		example("gce", "examples/resources/holdfast_cluster/gce.tf"),
+		example("gce", "examples/provider/gce.tf"),
+		example("machines", "examples/provider/ssh.tf"),
+		example("services", "examples/resources/holdfast_cluster/dns_token.tf"),
+		example("tls", "examples/provider/api.tf"),
 	} {
 		t.Run(part.name, func(t *testing.T) {
 			page := read(t, part.page)

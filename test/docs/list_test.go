@@ -21,7 +21,6 @@ import (
 // notRun has the blocks that no test of this package runs, and why.
 var notRun = map[ref]string{
 	{"README.md", "git clone"}:                          "clones from GitHub, and make test would run this test again",
-	{"README.md", "engine -dev"}:                        "listens on Consul's default ports: image.TestDefaultCommand runs -dev in a container",
 	{guide("tutorial"), "make build"}:                   "make testdocs builds, and newShell sets PATH and an empty directory",
 	{releaseFiles, "gpg --verify"}:                      "needs release files: packages.TestSignature and TestRegistryRules",
 	{releaseFiles, "mirror="}:                           "needs release files: packages.TestCluster",
@@ -63,6 +62,8 @@ const needsConsulNodes = "needs the machines of a Consul cluster: consul.TestMig
 // omitted lists the commands that are skipped in blocks that otherwise run. It maps a command's prefix to the reason.
 var omitted = map[string]string{
 	"systemctl ":             "needs root on a dedicated host",
+	"sudo systemctl ":        "needs root on a dedicated host",
+	"sudo useradd ":          "needs root on a dedicated host",
 	"journalctl ":            "needs root on a dedicated host",
 	"promtool check config ": "monitoring.TestPromtool runs it",
 	"curl -s -H 'Content-Type: application/json' -d \"{\\\"dashboard": "needs Grafana",

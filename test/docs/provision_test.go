@@ -16,7 +16,7 @@ import (
 var (
 	applyFile         = toRun(guide("without-terraform"), "cat cluster.hcl")
 	applyInScript     = toRun(guide("without-terraform"), "-detailed-exitcode")
-	checkForDrift     = toRun(guide("drift"), "require_healthy")
+	checkForDrift     = toRun(guide("drift"), "-var require_healthy")
 	createObserverKey = toRun(guide("drift"), "ssh-keygen")
 	applyApplication  = toRun("examples/application/README.md", "-chdir=team")
 )
