@@ -177,7 +177,7 @@ func TestFromOutputToPage(t *testing.T) {
 		{performancePage, "Commit `abc`"},
 		{performancePage, "`make figures PARTS=regions` adds them"},
 		{performancePage, "`make figures PARTS=zones` measures them"},
-		{readmePage, "29.9 ms, which is about equal to 31.2 ms for etcd 3.7 (a simulated round trip of 26 ms to"},
+		{readmePage, "29.9 ms, which is about equal to 31.2 ms for etcd 3.7 ([method](docs/reference/performance.md#across-regions))"},
 	} {
 		if !strings.Contains(files[tc.page], tc.want) {
 			t.Errorf("%s lacks %q", tc.page, tc.want)
@@ -275,16 +275,15 @@ func TestHeadlines(t *testing.T) {
 		figures       int
 		tie           string
 	}{
-		"both are ties":              {tie, tie, 4, "a write takes 96 ms"},
-		"only the rate is a tie":     {apart, tie, 4, "8 clients complete 96 writes per second"},
-		"only the rate is measured":  {nil, tie, 4, "8 clients complete 96 writes per second"},
-		"one close run is not a tie": {apart, apart, 4, ""},
-		"neither is measured":        {nil, nil, 3, ""},
+		"both are ties":              {tie, tie, 2, "a write takes 96 ms"},
+		"only the rate is a tie":     {apart, tie, 2, "8 clients complete 96 writes per second"},
+		"only the rate is measured":  {nil, tie, 2, "8 clients complete 96 writes per second"},
+		"one close run is not a tie": {apart, apart, 2, ""},
+		"neither is measured":        {nil, nil, 1, ""},
 	} {
 		text := renderHeadlines(map[string]record{
-			"stall":     {Steps: map[string][]run{"cluster": against("slowest", 1, 2, 3)}},
-			"regions":   {Steps: map[string][]run{"latency": tc.latency, "few-clients": tc.rate, "kill": apart}},
-			"discovery": {Steps: map[string][]run{allWorkloads: against(lastWatcher.name(), 1, 2, 3)}},
+			"stall":   {Steps: map[string][]run{"cluster": against("slowest", 1, 2, 3)}},
+			"regions": {Steps: map[string][]run{"latency": tc.latency, "few-clients": tc.rate}},
 		})
 		before, _, tied := strings.Cut(text, ", which is about equal")
 		if strings.Count(text, "\n- ") != tc.figures || tied != (tc.tie != "") || !strings.HasSuffix(before, tc.tie) {

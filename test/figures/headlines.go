@@ -8,12 +8,13 @@ import (
 	"strings"
 )
 
-// A headline is one figure of the README. Its sentence is the subject, the values of both systems, and the conditions.
+// A headline is one figure of the README. Its sentence is the subject, the values of both systems, and a link to the
+// section of the page on performance that has its method.
 type headline struct {
-	rec                       record
-	step, figure              string
-	unit                      unit
-	subject, peer, conditions string
+	rec                    record
+	step, figure           string
+	unit                   unit
+	subject, peer, section string
 }
 
 func (h headline) of(system string) series { return seriesOf(h.rec.Steps[h.step], h.figure, system) }
@@ -35,43 +36,29 @@ func (h headline) String() string {
 	if h.isTie() {
 		comparison = "which is about equal to"
 	}
-	return fmt.Sprintf("%s %s, %s %s for %s (%s; median of %d runs on one machine with %d cores).",
-		h.subject, show(h.of(holdfast)), comparison, show(h.of(peer)), h.peer, h.conditions, len(h.rec.Steps[h.step]), h.rec.Machine.Cores)
+	return fmt.Sprintf("%s %s, %s %s for %s ([method](%s#%s)).",
+		h.subject, show(h.of(holdfast)), comparison, show(h.of(peer)), h.peer, performancePage, h.section)
 }
 
-// headlines returns at most four figures, which need not be measured.
+// headlines returns the two figures, which need not be measured.
 func headlines(records map[string]record) []headline {
-	stall, regions, discovery := records["stall"], records["regions"], records["discovery"]
-	all := []headline{
-		{
-			stall, "cluster", "slowest", millis, "**While the data disks of all nodes hang for 5 seconds,** the slowest write takes", stall.Etcd,
-			"Holdfast with side disks, 200 writes per second, a real disk, no TLS",
-		},
-		networkHeadline(regions),
-		{
-			regions, "kill", result, millis, "**After the leader is killed,** writes resume in", regions.Etcd,
-			"three simulated regions, default timeouts, data in memory, TLS",
-		},
+	const subject = "**While all data disks hang for 5 seconds,** the slowest write takes"
+	stall := records["stall"]
+	return []headline{
+		{stall, "cluster", "slowest", millis, subject, stall.Etcd, "while-a-disk-hangs"},
+		networkHeadline(records["regions"]),
 	}
-	if runs := discovery.Steps[allWorkloads]; len(runs) > 0 {
-		all = append(all, headline{
-			discovery, allWorkloads, lastWatcher.name(), millis,
-			withSizes(runs, "**A change among {large_service} instances of a service** reaches {watchers} watchers in"), runs[0].Peer,
-			withSizes(runs, "{nodes} nodes in the catalog, watchers on four client nodes, ACLs, TLS between nodes"),
-		})
-	}
-	return all
 }
 
 // networkHeadline shows where Holdfast has no advantage. It is the latency across regions, unless only the throughput is
 // measured or is a tie.
 func networkHeadline(rec record) headline {
 	const (
-		subject    = "**Across three regions,** where the network limits both systems, "
-		conditions = "a simulated round trip of 26 ms to the nearest follower, data in memory, TLS"
+		subject = "**Across three simulated regions,** where the network limits both systems, "
+		section = "across-regions"
 	)
-	latency := headline{rec, "latency", result, millis, subject + "a write takes", rec.Etcd, conditions + ", 200 writes per second"}
-	rate := headline{rec, "few-clients", result, " writes per second", subject + "8 clients complete", rec.Etcd, conditions}
+	latency := headline{rec, "latency", result, millis, subject + "a write takes", rec.Etcd, section}
+	rate := headline{rec, "few-clients", result, " writes per second", subject + "8 clients complete", rec.Etcd, section}
 	if !latency.measured() || !latency.isTie() && rate.isTie() {
 		return rate
 	}
@@ -83,7 +70,7 @@ func renderHeadlines(records map[string]record) string {
 	var b strings.Builder
 	if len(records["stall"].Steps) > 0 {
 		fmt.Fprintf(&b, "![Write latency over time while data disks hang for 5 seconds, for Holdfast with and without side disks and for etcd.](%s)\n\n", chartFile)
-		b.WriteString("The picture shows the slowest write in each 250 ms [while data disks hang](" + performancePage + "#while-a-disk-hangs). Its scale is logarithmic.\n\n")
+		b.WriteString("The picture shows the slowest write in each 250 ms, on a logarithmic scale. All servers of a benchmark share one machine.\n\n")
 	}
 	for _, h := range headlines(records) {
 		if h.measured() {
