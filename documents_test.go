@@ -25,13 +25,10 @@ var (
 	heading  = regexp.MustCompile(`(?m)^#+ (.+)$`)
 	anchorID = regexp.MustCompile(`<a id="([^"]+)">`)
 	notSlug  = regexp.MustCompile(`[^\p{L}\p{N}_ -]`)
-
-	registryPage = regexp.MustCompile(`^docs/(index|(guides|resources|data-sources|ephemeral-resources)/[^/]+)\.md$`)
-	frontMatter  = regexp.MustCompile(`^---\npage_title: ".+"\nsubcategory: ".+"\n`)
 )
 
 // TestDocuments checks the references in all documents: links and their anchors, repository paths in backquotes, make
-// targets, and tests named as `package.Test`. Every page in docs/ must be reachable from README.md. The test has been
+// targets, and tests named as `package.Test`. Every page of the manual must be reachable from README.md. The test has been
 // seen to fail for a missing link target, heading, path, make target and test, and for a page that no other page links
 // to.
 func TestDocuments(t *testing.T) {
@@ -75,30 +72,6 @@ func TestDocuments(t *testing.T) {
 		for _, m := range testName.FindAllStringSubmatch(text, -1) {
 			if !tests[m[1]+"."+m[2]] {
 				t.Errorf("%s names the test %s.%s, which does not exist", name, m[1], m[2])
-			}
-		}
-	}
-}
-
-// TestRegistryPages checks the pages that the Terraform Registry shows against its rules for documentation:
-// https://developer.hashicorp.com/terraform/registry/providers/docs. The Registry has no other file of the repository, so a
-// relative link to one is broken there. The test has been seen to fail for such a link, and for a missing subcategory.
-func TestRegistryPages(t *testing.T) {
-	const maxSize = 500_000 // longer pages are truncated
-	for name, text := range documents(t) {
-		if !registryPage.MatchString(name) {
-			continue
-		}
-		if len(text) > maxSize {
-			t.Errorf("%s has %d bytes, and the Registry shows only %d", name, len(text), maxSize)
-		}
-		if name != "docs/index.md" && !frontMatter.MatchString(text) {
-			t.Errorf("%s does not start with a page_title and a subcategory: add it to a guide, or else to scripts/docs.sh", name)
-		}
-		for _, m := range link.FindAllStringSubmatch(text, -1) {
-			to := linked(name, m[1])
-			if !strings.Contains(m[1], ":") && !registryPage.MatchString(to) {
-				t.Errorf("%s points at %s, which the Registry lacks: use %s%s", name, m[1], onGitHub, to)
 			}
 		}
 	}

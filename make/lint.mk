@@ -46,3 +46,11 @@ docs-check: build $(BIN)/dev.tfrc $(BIN)/tfplugindocs ## check that the generate
 	@$(GO) test -vet=off ./docs/reference
 	@if command -v "$(TERRAFORM)" >/dev/null; then scripts/docs.sh --check "$(TERRAFORM)" $(BIN)/tfplugindocs; \
 	else echo "docs/ is not checked: no terraform or tofu on PATH (make terraform builds one)" >&2; fi
+
+FIND_MDBOOK := $(TOOL) mdbook 0.5.2
+
+.PHONY: docs
+docs: ### the manual as a site with search, in bin/site; needs mdBook 0.5 or micromamba
+	@mdbook=$$($(FIND_MDBOOK)); work=$$(mktemp -d); trap 'rm -rf "$$work"' EXIT; \
+	  cp docs/site/* "$$work"; $(GO) run ./internal/manual site "$$work/src"; "$$mdbook" build --dest-dir $(BIN)/site "$$work"
+	@echo "Open $(BIN)/site/index.html in a browser."

@@ -23,6 +23,10 @@ ARCHS := amd64 arm64
 image: ### the container images, as archives in bin/image; needs no Docker engine (ARCHS="amd64 arm64", VERSION=1.2.3)
 	@GO="$(GO)" CONSUL_IMAGE=$(CONSUL_IMAGE) scripts/image.sh '$(VERSION)' '$(LDFLAGS)' '$(ARCHS)' $(BIN)/image
 
+.PHONY: tag
+tag: ## tag a release of HEAD, with the guides' links adapted to the registries (VERSION=1.2.3)
+	@GO="$(GO)" scripts/tag.sh 'v$(VERSION)'
+
 .PHONY: sign
 sign: ## sign the two checksum files in bin/release with a GnuPG key (KEY=fingerprint)
 	@scripts/sign.sh $(BIN)/release '$(KEY)'

@@ -20,6 +20,8 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
+      - name: Check that make tag created the tag
+        run: go run ./internal/manual pin "$GITHUB_REF_NAME" && git diff --stat --exit-code
       - run: make package ALL=1 CONSUL_IMAGE=1 IMAGE_SOURCES=1 VERSION="${GITHUB_REF_NAME#v}"
       - uses: actions/upload-artifact@v6
         with:
