@@ -15,7 +15,7 @@ width=100
 [ ! -t 1 ] || width=0
 
 echo
-"$holdfast" status -http-addr "$first" -width $width -top 0
+"$holdfast" status -http-addr "$first" -width $width
 echo
 echo "\$ bin/holdfast kv put -http-addr $first hello 'written through the first node'"
 "$holdfast" kv put -http-addr "$first" hello 'written through the first node'

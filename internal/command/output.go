@@ -79,11 +79,16 @@ func (env *Env) RawStdout() io.Writer {
 
 // PrintHealth writes the status of a cluster, and a paragraph for each problem.
 func PrintHealth(out io.Writer, v health.Verdict) error {
+	_, err := io.WriteString(out, "\n"+FormatHealth(v))
+	return err
+}
+
+// FormatHealth returns the text of PrintHealth, without the empty line before it.
+func FormatHealth(v health.Verdict) string {
 	var b strings.Builder
-	fmt.Fprintf(&b, "\nhealth: %s, failure tolerance %d\n", v.Status, v.FailureTolerance)
+	fmt.Fprintf(&b, "health: %s, failure tolerance %d\n", v.Status, v.FailureTolerance)
 	for _, p := range v.Problems() {
 		fmt.Fprintf(&b, "\n%s: %s\n", p.Severity, p)
 	}
-	_, err := io.WriteString(out, printable.Text(b.String()))
-	return err
+	return printable.Text(b.String())
 }

@@ -248,7 +248,7 @@ func (c *cluster) kill(node int) error {
 func (c *cluster) status(ctx context.Context, node int) error {
 	ctx, cancel := context.WithTimeout(ctx, 10*time.Second)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, c.binary, "status", "-http-addr", "https://"+c.secureAddress(node), "-ca-file", c.ca().File("ca.crt"),
+	cmd := exec.CommandContext(ctx, c.binary, "status", "-top=5", "-http-addr", "https://"+c.secureAddress(node), "-ca-file", c.ca().File("ca.crt"),
 		"-client-cert", c.ca().File("client.app.crt"), "-client-key", c.ca().File("client.app.key"),
 		"-agent-socket", filepath.Join(c.dir, "no-agent.sock"))
 	cmd.Env = []string{"HOLDFAST_HTTP_TOKEN=" + c.second.token}

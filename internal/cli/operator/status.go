@@ -28,31 +28,35 @@ const nodeTimeout = 2 * time.Second
 const statusWidth, minStatusWidth = 100, 40
 
 var statusCommand = command.Command{
-	Synopsis: "Show nodes, stores, leaders and indexes of a cluster",
+	Synopsis: "Show the health, the problems and the nodes of a cluster",
 	Usage:    "[options]",
 	Help: `Asks one server, directly or through a client node, for the state of all servers. That needs no
-leader and no token. Below the table, it shows that server's verdict: the cluster's health (healthy,
-degraded, unavailable or not_observed), its failure tolerance, and each problem with its remedy.
-The problems of a client node are included if -http-addr names it.
+leader and no token. It shows that server's verdict: the cluster's health (healthy, degraded,
+unavailable or not_observed), its failure tolerance, and each problem with its remedy. The nodes,
+the newest scheduled backup and the history of keys follow. The problems of a client node are
+included if -http-addr names it. A problem names only the services and clients that your token
+may read.
 
-It also shows the leader placement, the views of client nodes, the newest scheduled backup and,
-as root on a node with a side disk, the measured speed of that node's disks.
+-verbose adds the stores, the leader placement, the views of client nodes, the usage and, as root
+on a node with a side disk, the measured speed of that node's disks.
 
-With operator read permission, it shows the heaviest clients and key prefixes, summed over the
-nodes. Tokens are shown by accessor ID, and prefixes only if the token may read them.
+The usage lists the heaviest clients and key prefixes, summed over the nodes. It also appears with
+-top, and when a limit or a quota causes a problem. It requires operator read permission.
 
-On a terminal, the output fits in at most 100 columns. In a pipe or a file, each partition of a
-node is one row with all columns and no line is wrapped, unless you set -width.
+On a terminal, the output fits in at most 100 columns. In a pipe or a file, it starts with one row
+for each partition of a node, with all columns, and no line is wrapped, unless you set -width.
 
 The command fails if no node responds, or if any node reports that the servers' data differs. With
 -check, the exit code is also 1 if the health is unavailable or not_observed, and 3 if it is degraded.
 
   $ holdfast status
+  $ holdfast status -verbose
   $ holdfast status -http-addr 127.0.0.2:8500 -json
   $ HOLDFAST_HTTP_ADDR=127.0.0.1:8500,127.0.0.2:8500 holdfast status`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
 		asJSON := flags.Bool("json", false, "print JSON")
+		verbose := flags.Bool("verbose", false, "also show the stores, leader placement, views, usage and disk speed")
 		socket := flags.String("agent-socket", units.DefaultSocket, "`path` of the socket of this machine's agent")
 		top := flags.Int("top", 5, "`number` of clients and of key prefixes to show; 0 omits the usage")
 		width := flags.Int("width", 0, "`columns` to fit the output in, also if it is not a terminal")
@@ -82,7 +86,12 @@ The command fails if no node responds, or if any node reports that the servers' 
 			if err != nil && *socket != units.DefaultSocket { // a missing agent at the default socket is normal
 				fmt.Fprintf(env.Stderr, "the agent at %s does not respond: %v\n", *socket, err)
 			}
-			report := statusReport{observation: seen, rates: rates, usage: queryUsage(ctx, seen, cfg, *top), now: time.Now()}
+			report := statusReport{observation: seen, rates: rates, verbose: *verbose, now: time.Now()}
+			showsUsage := *asJSON || *verbose || slices.ContainsFunc(seen.verdict.Findings, causedByUsage)
+			flags.Visit(func(f *flag.Flag) { showsUsage = showsUsage || f.Name == "top" })
+			if showsUsage {
+				report.usage = queryUsage(ctx, seen, cfg, *top)
+			}
 			if *asJSON {
 				err = command.PrintJSON(env.Stdout, report.document())
 			} else {
@@ -94,6 +103,11 @@ The command fails if no node responds, or if any node reports that the servers' 
 			return exitByHealth(seen.verdict.Status)
 		})
 	},
+}
+
+// causedByUsage reports whether the usage shows which client or prefix is behind a finding.
+func causedByUsage(f health.Finding) bool {
+	return slices.Contains([]health.Kind{health.Overloaded, health.Limited, health.DataQuota, health.PrefixQuota, health.DiskFull}, f.Kind)
 }
 
 // exitDegraded is the exit code of status -check for a cluster that accepts writes and needs attention.
@@ -112,9 +126,10 @@ func exitByHealth(status health.Status) error {
 // statusReport is what the command prints.
 type statusReport struct {
 	observation
-	rates *nodeRates
-	usage *clusterUsage
-	now   time.Time
+	rates   *nodeRates
+	usage   *clusterUsage
+	verbose bool
+	now     time.Time
 }
 
 func (r statusReport) document() clusterStatus {
@@ -133,14 +148,38 @@ func (r statusReport) printObserver(out io.Writer) error {
 // print writes the report in width columns. With a width of 0, it writes the form for scripts, in which no line is wrapped.
 func (r statusReport) print(out io.Writer, width int) error {
 	page := command.NewPage(out, width)
-	var tables error
-	if width == 0 {
-		tables = printRows(page, r.nodes)
+	var overview error
+	if width == 0 { // scripts expect the rows at the top
+		overview = cmp.Or(printRows(page, r.nodes), command.PrintHealth(page, r.verdict), r.printObserver(page))
 	} else {
-		tables = cmp.Or(printPartitions(page, r.nodes), printStores(page, r.nodes))
+		overview = r.printOverview(page)
 	}
-	return cmp.Or(tables, command.PrintHealth(page, r.verdict), r.printObserver(page), printPlacement(page, r.nodes, r.now), printViews(page, r.nodes),
-		printBackup(page, lastBackup(r.nodes), r.now), printKVHistory(page, r.nodes), r.rates.print(page), r.usage.print(page), page.Flush())
+	return cmp.Or(overview, printBackup(page, lastBackup(r.nodes), r.now), printKVHistory(page, r.nodes), r.printDetails(page), page.Flush())
+}
+
+// printOverview writes the problems, and then the nodes.
+func (r statusReport) printOverview(out io.Writer) error {
+	fmt.Fprint(out, command.FormatHealth(r.verdict))
+	if err := r.printObserver(out); err != nil {
+		return err
+	}
+	fmt.Fprintln(out)
+	if err := printPartitions(out, r.nodes); err != nil || !r.verbose {
+		return err
+	}
+	return printStores(out, r.nodes)
+}
+
+// printDetails writes what was requested, and what explains a problem.
+func (r statusReport) printDetails(out io.Writer) error {
+	var err error
+	switch {
+	case r.verbose:
+		err = cmp.Or(printPlacement(out, r.nodes, r.now), printViews(out, r.nodes), r.rates.print(out))
+	case r.rates != nil && !r.rates.Enough:
+		err = r.rates.print(out)
+	}
+	return cmp.Or(err, r.usage.print(out))
 }
 
 // checkReplicas returns an error if any node reports that the servers' data differs.

@@ -5,6 +5,7 @@ package operator
 
 import (
 	"fmt"
+	"regexp"
 	"strings"
 	"testing"
 	"unicode/utf8"
@@ -32,7 +33,7 @@ func exampleReport() statusReport {
 	}
 	nodes = append(nodes, nodeStatus{Name: "c", Address: "http://127.0.104.3:8500", Error: "connection refused"},
 		nodeStatus{Name: "web-1", Address: "http://127.0.104.9:8500", NodeStores: &api.NodeStores{Node: "web-1"}})
-	return statusReport{observation: observation{nodes: nodes, verdict: verdictOf([]string{nodes[0].Address}, nodes)},
+	return statusReport{verbose: true, observation: observation{nodes: nodes, verdict: verdictOf([]string{nodes[0].Address}, nodes)},
 		rates: &nodeRates{Node: "a", Rates: agentapi.Rates{Enough: true, Verdict: strings.Repeat("the side disk is fast enough, ", 5)}}}
 }
 
@@ -45,9 +46,25 @@ func printed(t *testing.T, r statusReport, width int) string {
 	return out.String()
 }
 
+// tables matches the tables of the nodes and the stores, in any layout.
+var tables = regexp.MustCompile(`(?s)(NODE.*?\n)\n(health|key history):`)
+
+func TestStatusStartsWithProblems(t *testing.T) {
+	r := exampleReport()
+	r.verbose = false
+	short := regexp.MustCompile(`\Ahealth: (?s:.*)node c(?s:.*)\n\nNODE +HTTP(.+\n){5}\nkey history: off, .*\n\z`)
+	if out := printed(t, r, statusWidth); !short.MatchString(out) {
+		t.Errorf("the status is:\n%s", out)
+	}
+	r.rates.Enough = false
+	if out := printed(t, r, statusWidth); !strings.Contains(out, "too slow") {
+		t.Errorf("slow disks are omitted:\n%s", out)
+	}
+}
+
 func TestStatusFitsWidth(t *testing.T) {
 	r := exampleReport()
-	_, prose, _ := strings.Cut(printed(t, r, 0), "\nhealth:")
+	prose := tables.ReplaceAllString(printed(t, r, 0), "$2:")
 	for _, width := range []int{statusWidth, 80, minStatusWidth} {
 		out := printed(t, r, width)
 		for line := range strings.SplitSeq(out, "\n") {
@@ -55,7 +72,7 @@ func TestStatusFitsWidth(t *testing.T) {
 				t.Errorf("a line has %d columns, want at most %d: %s", n, width, line)
 			}
 		}
-		_, wrapped, _ := strings.Cut(out, "\nhealth:")
+		wrapped := tables.ReplaceAllString(out, "$2:")
 		if diff := cmp.Diff(strings.Fields(prose), strings.Fields(wrapped)); diff != "" {
 			t.Errorf("wrapping at %d columns changed the words: %s", width, diff)
 		}
@@ -81,7 +98,7 @@ b http://127.0.104.2:8500 ` + exampleNodes + `b/data1/store /dev/dm-11 wal disab
 c http://127.0.104.3:8500 - - - - - unreachable - - - -
 web-1 http://127.0.104.9:8500 - - - - - client - - - -
 `} {
-		got, _, _ := strings.Cut("\n"+printed(t, exampleReport(), width), "\nhealth:")
+		got := "\n" + tables.FindStringSubmatch(printed(t, exampleReport(), width))[1]
 		for width == 0 && strings.Contains(got, "  ") { // scripts split rows at any number of spaces
 			got = strings.ReplaceAll(got, "  ", " ")
 		}
