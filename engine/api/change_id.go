@@ -1,0 +1,67 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package api
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+)
+
+// A ChangeID names a change of keys by its position in the log of a partition. Its text, also in JSON, is INDEX for one command
+// or transaction, or FIRST-LAST for the writes in that range of the token that made FIRST. The indexes are those of ModifyIndex.
+//
+// The console's page for its undo is #/undo?change=TEXT&partition=NAME.
+type ChangeID struct{ First, Last uint64 }
+
+// ChangeAt returns the ID of the command or transaction with an index.
+func ChangeAt(index uint64) ChangeID { return ChangeID{First: index, Last: index} }
+
+// ParseChangeID parses INDEX or FIRST-LAST.
+func ParseChangeID(text string) (ChangeID, error) {
+	from, to, isRange := strings.Cut(text, "-")
+	if !isRange {
+		to = from
+	}
+	first, firstErr := strconv.ParseUint(from, 10, 64)
+	last, lastErr := strconv.ParseUint(to, 10, 64)
+	if firstErr != nil || lastErr != nil || first == 0 || last < first {
+		return ChangeID{}, fmt.Errorf("%q is not a change: use an index such as 4711, or a range such as 4711-4750", text)
+	}
+	return ChangeID{First: first, Last: last}, nil
+}
+
+// IsZero reports whether the ID names no change.
+func (c ChangeID) IsZero() bool { return c.First == 0 }
+
+// String returns INDEX or FIRST-LAST. It is empty for the zero value.
+func (c ChangeID) String() string {
+	switch {
+	case c.IsZero():
+		return ""
+	case c.Last <= c.First:
+		return strconv.FormatUint(c.First, 10)
+	}
+	return fmt.Sprintf("%d-%d", c.First, c.Last)
+}
+
+// MarshalText implements encoding.TextMarshaler.
+func (c ChangeID) MarshalText() ([]byte, error) { return []byte(c.String()), nil }
+
+// UnmarshalText implements encoding.TextUnmarshaler.
+func (c *ChangeID) UnmarshalText(text []byte) (err error) {
+	*c = ChangeID{}
+	if len(text) > 0 {
+		*c, err = ParseChangeID(string(text))
+	}
+	return err
+}
+
+// UndoCommand returns the command line that undoes the change in a partition. An empty name means "default".
+func (c ChangeID) UndoCommand(partition string) string {
+	if partition == "" || partition == "default" {
+		return "holdfast kv undo " + c.String()
+	}
+	return "holdfast kv undo -partition " + partition + " " + c.String()
+}
