@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/undo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
@@ -36,6 +37,8 @@ import (
 //
 // From level 14, and only while the history is enabled, a command may end with str accessor │ str node, which are not both
 // empty. A batch then has version 2, which is followed by 8 bytes: the leader's time in microseconds, little-endian.
+//
+// From level 16, str description │ str address may follow, and a command may have an author without a history (author.go).
 //
 // A batch has no checksum, because the log stores have their own.
 const (
@@ -111,7 +114,7 @@ func (c *Command) bodySize() int {
 		n += wire.StringLen(len(c.Session))
 	}
 	if c.Author != (Author{}) {
-		n += wire.StringLen(len(c.Author.Accessor)) + wire.StringLen(len(c.Author.Node))
+		n += undo.AuthorLen(&c.Author)
 	}
 	return n
 }
@@ -151,7 +154,7 @@ func AppendCommand(dst []byte, c *Command) []byte {
 		}
 	}
 	if c.Author != (Author{}) {
-		dst = wire.AppendString(wire.AppendString(dst, c.Author.Accessor), c.Author.Node)
+		dst = undo.AppendAuthor(dst, &c.Author)
 	}
 	return dst
 }
@@ -210,8 +213,8 @@ type frame struct {
 	settings     map[string]*string
 	keys         bool // the transaction has an operation on keys
 
-	keepUnchanged  bool
-	accessor, node []byte // of the author
+	keepUnchanged bool
+	author        undo.EncodedAuthor
 }
 
 // decode fills every field from the first command of b, returning the rest.
@@ -257,12 +260,9 @@ func (f *frame) decode(b []byte) ([]byte, error) {
 			return nil, err
 		}
 	}
-	f.accessor, f.node = nil, nil
+	f.author = undo.EncodedAuthor{}
 	if len(r.Rest) > 0 {
-		f.accessor, f.node = r.Bytes(), r.Bytes()
-		if len(f.accessor)+len(f.node) == 0 {
-			r.Fail()
-		}
+		f.author = undo.ReadAuthor(&r)
 	}
 	if r.Failed || len(r.Rest) != 0 {
 		return nil, fmt.Errorf("%w: malformed command of %d bytes", ErrCorrupt, len(b)-len(outer.Rest))
@@ -273,7 +273,7 @@ func (f *frame) decode(b []byte) ([]byte, error) {
 func (f *frame) command() Command {
 	c := Command{ID: f.id, Op: f.op, Key: string(f.key), Flags: f.flags, Index: f.index, Settings: f.settings, Session: string(f.session)}
 	c.KeepUnchanged = f.keepUnchanged
-	c.Author = Author{Accessor: string(f.accessor), Node: string(f.node)}
+	c.Author = f.author.Decode()
 	if len(f.value) > 0 {
 		c.Value = f.value
 	}

@@ -104,7 +104,7 @@ type Command struct {
 	KeepUnchanged bool
 	// AlwaysWrite exempts the command from the setting that With turns into KeepUnchanged. It is not encoded.
 	AlwaysWrite bool
-	// Author is recorded with the keys that the command changes. It must be zero unless the partition's history is enabled.
+	// Author is recorded with the keys that the command changes. StateMachine.AuthorFor returns what it may be.
 	Author Author
 }
 

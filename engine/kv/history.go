@@ -24,10 +24,6 @@ import (
 //
 // A txn only collects records. They enter the history after their command, so trials and failed transactions leave no trace.
 
-// An Author is the accessor ID of the token with which a command was requested, and the node that the client called. Either may
-// be empty.
-type Author = undo.Author
-
 // A KeySpan is one key, or all keys with a prefix.
 type KeySpan = undo.Span
 
@@ -167,7 +163,7 @@ func (m *StateMachine) addToHistory(t *txn, f *frame) {
 		return
 	}
 	history := t.ownHistory()
-	at, author := history.Tick(t.now), m.authors.Of(f.accessor, f.node)
+	at, author := history.Tick(t.now), m.authors.of(t, f)
 	for i, r := range t.recorded {
 		r.Time, r.Index, r.Seq, r.Author = at, t.index, uint32(i), author
 		history.Add(r, t.bytes)

@@ -383,7 +383,7 @@ func TestRevisionsOfAKey(t *testing.T) {
 	}
 	var got []string
 	for r := range m.History().Revisions(KeySpan{Key: "a/k"}, Unpaced) {
-		got = append(got, fmt.Sprint(r.Action, " ", r.Keys.Key, " ", show(r.Before), " ", show(r.After), " ", r.Author))
+		got = append(got, fmt.Sprint(r.Action, " ", r.Keys.Key, " ", show(r.Before), " ", show(r.After), " {", r.Author.Accessor, " ", r.Author.Node, "}"))
 	}
 	want := []string{"4 a/k 3/true 3/false { }", "2 a/k - 3/true { }", "9 a 2/false - { }", "1 a/k 1/false 2/false {alice web}", "1 a/k - 1/false { }"}
 	if d := cmp.Diff(want, got); d != "" {

@@ -57,7 +57,7 @@ type StateMachine struct {
 	scans   scanSet
 	waits   waits
 
-	authors undo.Authors // belongs to Apply
+	authors authors // belongs to Apply
 
 	// scratch belongs to Apply, and is zero between calls. The functions in opDefs receive pointers to its fields, so
 	// local variables would cost two allocations for each entry.

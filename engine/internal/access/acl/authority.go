@@ -133,6 +133,7 @@ func identityOf(t *api.ACLToken, policies []api.ACLPolicy, m Mode, merge func([]
 	if !manages || m.Exact && len(policies) > 1 {
 		id = NewIdentity(t.AccessorID, merge(policies).in(m), m.Allows)
 	}
+	id.Description = t.Description
 	if t.ExpirationTime != nil {
 		id.Expires = *t.ExpirationTime
 	}

@@ -26,12 +26,13 @@ const (
 // Identity is a caller and its permissions. A nil Identity has every permission, and stands for a caller that is not
 // subject to ACLs.
 type Identity struct {
-	Accessor string // the token's accessor ID, or a label for a caller without a token
-	Expires  time.Time
-	rules    *Set
-	manages  bool // has every permission
-	allows   bool // the default policy is allow
-	confined bool // it needs access to a node for that node's services and checks
+	Accessor    string // the token's accessor ID, or a label for a caller without a token
+	Description string // of the token
+	Expires     time.Time
+	rules       *Set
+	manages     bool // has every permission
+	allows      bool // the default policy is allow
+	confined    bool // it needs access to a node for that node's services and checks
 }
 
 // Manager returns an identity with every permission.

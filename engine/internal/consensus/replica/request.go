@@ -54,9 +54,12 @@ func (r *Replica) Write(ctx context.Context, cmd kv.Command, relayed Relayed) (k
 	}
 	start := time.Now()
 	cmd = cmd.At(r.opts.TimeOfDay())
-	if r.opts.Author != nil && r.machine.History().Enabled() {
-		cmd.Author = r.opts.Author(ctx)
-		cmd.Author.Node = cmp.Or(cmd.Author.Node, r.opts.Node)
+	if r.opts.Author != nil {
+		cmd.Author = r.machine.AuthorFor(cmd.Op, func() kv.Author {
+			sender := r.opts.Author(ctx)
+			sender.Node = cmp.Or(sender.Node, r.opts.Node)
+			return sender
+		})
 	}
 	if cmd.ID = relayed.ID; cmd.ID == (kv.ID{}) {
 		seq, floor, ok := r.window.Begin()

@@ -65,16 +65,3 @@ func (g *Guard) History(ctx context.Context, partition string, keys kv.KeySpan, 
 	}
 	return all.History(), m, authorize() // by catching up, the node may have learned of a migration or of other rules
 }
-
-// Author returns the sender of an authorized request. The node is empty unless a client node has relayed the request.
-func Author(ctx context.Context) (a kv.Author) {
-	if c, _ := ctx.Value(callerKey{}).(*caller); c != nil {
-		if id := c.decided.Load(); id != nil {
-			a.Accessor = id.Accessor
-		}
-	}
-	if o := request.OriginOf(ctx); o != nil {
-		a.Node = o.Node
-	}
-	return a
-}

@@ -19,6 +19,10 @@ import (
 //	3 record  1 action │ uv time │ uv seq │ uv index │ str accessor │ str node │ version │ 1 existed
 //	          for a sweep also: uv since │ 1 omitted                                     in order, after their node
 //	4 key     version                                                                    in order, after their sweep
+//	5 author  str accessor │ str node │ str description │ str address                    before its first record
+//	6 record  like 3, with uv number in place of accessor and node
+//
+// An author with a description or an address, which exist from level 16, is written once. Such authors are numbered from 0.
 //
 //	policy    uv max bytes │ uv room │ uv n │ str excluded prefix …
 //	span      str key │ 1 prefix
@@ -28,6 +32,9 @@ const (
 	partNode   = 2
 	partRecord = 3
 	partKey    = 4
+	partAuthor = 5
+	// partNumberedRecord has the number of its author.
+	partNumberedRecord = 6
 )
 
 // Append appends the encoding of the policy.
@@ -86,7 +93,7 @@ func (l *Log) Encode(write func(part []byte) bool) {
 	for _, h := range l.holes {
 		b = binary.AppendUvarint(h.span.append(b), h.until)
 	}
-	e := encoder{write: write}
+	e := encoder{write: write, authors: map[Author]uint64{}}
 	e.part(b)
 	for i, t := range l.trees() {
 		e.node(byte(i), 0, t.root)
@@ -97,6 +104,7 @@ type encoder struct {
 	write   func([]byte) bool
 	b       []byte
 	stopped bool
+	authors map[Author]uint64 // their numbers
 }
 
 func (e *encoder) part(b []byte) {
@@ -119,11 +127,30 @@ func (e *encoder) node(tree byte, depth uint64, n *node) {
 	}
 }
 
+// numberOf returns the number of an author, and writes the author if it is new.
+func (e *encoder) numberOf(a *Author) uint64 {
+	number, known := e.authors[*a]
+	if !known {
+		number = uint64(len(e.authors))
+		e.authors[*a] = number
+		e.part(AppendAuthor(append(e.b, partAuthor), a))
+	}
+	return number
+}
+
 func (e *encoder) record(r *Record) {
-	b := binary.AppendUvarint(append(e.b, partRecord, byte(r.Action)), r.Time)
+	kind, number := byte(partRecord), uint64(0)
+	if r.Author.extended() {
+		kind, number = partNumberedRecord, e.numberOf(r.Author)
+	}
+	b := binary.AppendUvarint(append(e.b, kind, byte(r.Action)), r.Time)
 	b = binary.AppendUvarint(b, uint64(r.Seq))
 	b = binary.AppendUvarint(b, r.Index)
-	b = wire.AppendString(wire.AppendString(b, r.Author.Accessor), r.Author.Node)
+	if kind == partNumberedRecord {
+		b = binary.AppendUvarint(b, number)
+	} else {
+		b = AppendAuthor(b, r.Author)
+	}
 	b = wire.AppendBool(r.append(b), r.Existed)
 	if r.Sweep == nil {
 		e.part(b)
@@ -135,33 +162,13 @@ func (e *encoder) record(r *Record) {
 	}
 }
 
-// Authors lets records share their authors. The zero value is ready for use.
-type Authors struct{ known map[string]*Author }
-
-// maxAuthors is how many authors are remembered.
-const maxAuthors = 1024
-
-// Of returns an immutable author.
-func (a *Authors) Of(accessor, node []byte) *Author {
-	var buf [128]byte
-	name := append(wire.AppendString(buf[:0], accessor), node...)
-	if known := a.known[string(name)]; known != nil {
-		return known
-	}
-	if a.known == nil || len(a.known) >= maxAuthors {
-		a.known = map[string]*Author{}
-	}
-	author := &Author{string(accessor), string(node)}
-	a.known[string(name)] = author
-	return author
-}
-
 // A Decoder builds a log from its parts. The zero value is ready for use.
 type Decoder struct {
-	log     *Log
-	path    []*node // from a root to the latest node
-	sweep   *Record // the latest record, if keys may follow it
-	authors Authors
+	log      *Log
+	path     []*node // from a root to the latest node
+	sweep    *Record // the latest record, if keys may follow it
+	authors  Authors
+	numbered []*Author
 }
 
 // Read consumes one part, and copies what it keeps. The reader fails if the part is malformed or out of place.
@@ -176,8 +183,12 @@ func (d *Decoder) Read(r *wire.Reader) {
 		valid = true
 	case kind == partNode && d.log != nil:
 		valid = d.readNode(r)
-	case kind == partRecord && len(d.path) > 0:
-		valid = d.readRecord(r)
+	case kind == partAuthor && len(d.path) > 0:
+		author := ReadAuthor(r).Decode()
+		d.numbered = append(d.numbered, &author)
+		valid = author.extended()
+	case (kind == partRecord || kind == partNumberedRecord) && len(d.path) > 0:
+		valid = d.readRecord(r, kind)
 	case kind == partKey && d.sweep != nil:
 		v, s := readVersion(r), d.sweep.Sweep
 		valid = bytes.HasPrefix(v.Key, d.sweep.Key) && (len(s.Keys) == 0 || bytes.Compare(s.Keys[len(s.Keys)-1].Key, v.Key) < 0)
@@ -208,9 +219,23 @@ func (d *Decoder) readNode(r *wire.Reader) bool {
 	return t.root == d.path[0] && t != &d.log.recent && ordered && parent.mixed && parent.records == nil && parent.span.Contains(n.span) && (l >= 0 || !n.mixed)
 }
 
-func (d *Decoder) readRecord(r *wire.Reader) bool {
+// authorOf reads the author of a record, or returns nil.
+func (d *Decoder) authorOf(r *wire.Reader, kind byte) *Author {
+	if kind == partRecord {
+		return d.authors.Of(EncodedAuthor{Accessor: r.Bytes(), Node: r.Bytes()})
+	}
+	if number := r.Uvarint(); number < uint64(len(d.numbered)) {
+		return d.numbered[number]
+	}
+	return nil
+}
+
+func (d *Decoder) readRecord(r *wire.Reader, kind byte) bool {
 	one := &Record{Action: Action(r.Byte()), Time: r.Uvarint(), Seq: uint32(min(r.Uvarint(), math.MaxUint32)), Index: r.Uvarint()}
-	one.Author = d.authors.Of(r.Bytes(), r.Bytes())
+	one.Author = d.authorOf(r, kind)
+	if one.Author == nil {
+		return false
+	}
 	one.Version = readVersion(r)
 	one.Existed = r.Bool()
 	d.sweep = nil

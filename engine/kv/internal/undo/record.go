@@ -64,9 +64,6 @@ func (a Action) Deletes() bool { return a >= Delete }
 // sweeps reports whether the action applies to a prefix.
 func (a Action) sweeps() bool { return a >= DeleteTree }
 
-// An Author is the token and the node through which a change was requested. Either may be empty.
-type Author struct{ Accessor, Node string }
-
 // A Version is a key as it was before a change. Key and Value are shared with the tree that had the key.
 type Version struct {
 	Key, Value    []byte
@@ -135,7 +132,7 @@ func (v *Version) textBytes() int64 {
 func MinBytes(v *Version) int64 { return recordBytes + v.textBytes() }
 
 func (r *Record) bytes() int64 {
-	n := MinBytes(&r.Version) + int64(len(r.Author.Accessor)+len(r.Author.Node))
+	n := MinBytes(&r.Version) + r.Author.bytes()
 	if r.Sweep != nil {
 		n += r.Sweep.bytes
 	}
