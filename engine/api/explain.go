@@ -76,16 +76,18 @@ const (
 	ReasonStale       ReasonCode = "stale"       // the node's copy differs from the leader's catalog
 	ReasonDNSOff      ReasonCode = "dns_off"     // the node serves no DNS
 	ReasonDNSFails    ReasonCode = "dns_fails"   // the response is SERVFAIL
+	ReasonRefused     ReasonCode = "refused"     // the catalog refuses the updates of its node
 )
 
 // The reasons that occur only as notes.
 const (
-	ReasonNotFound   ReasonCode = "not_found"  // nothing readable has the name
-	ReasonLimit      ReasonCode = "limit"      // a response cannot hold all records
-	ReasonRestricted ReasonCode = "restricted" // the caller's token may not read everything
-	ReasonNoLeader   ReasonCode = "no_leader"  // the node's copy could not be compared with the leader's catalog
-	ReasonFailover   ReasonCode = "failover"   // a prepared query tries other datacenters
-	ReasonForeign    ReasonCode = "foreign"    // the query goes to the recursors, or is refused
+	ReasonNotFound     ReasonCode = "not_found"    // nothing readable has the name
+	ReasonLimit        ReasonCode = "limit"        // a response cannot hold all records
+	ReasonRestricted   ReasonCode = "restricted"   // the caller's token may not read everything
+	ReasonNoLeader     ReasonCode = "no_leader"    // the node's copy could not be compared with the leader's catalog
+	ReasonFailover     ReasonCode = "failover"     // a prepared query tries other datacenters
+	ReasonForeign      ReasonCode = "foreign"      // the query goes to the recursors, or is refused
+	ReasonDeregistered ReasonCode = "deregistered" // the last instance was deregistered
 )
 
 // A Reason is one part of an explanation.

@@ -42,11 +42,13 @@ const (
 	TimelineUsage      TimelineKind = "usage"      // a client caused much load, or was refused; the client
 	TimelineQuota      TimelineKind = "quota"      // the data was near or above its quota; the largest prefix
 	TimelineSettings   TimelineKind = "settings"   // a cluster setting changed; its name
-	TimelineACL        TimelineKind = "acl"        // the ACL system was bootstrapped
+	TimelineACL        TimelineKind = "acl"        // an ACL object changed, or the ACL system was bootstrapped; its name or ID
 	TimelineRestore    TimelineKind = "restore"    // a snapshot or a prefix was restored; the prefix
-	TimelineDeletion   TimelineKind = "deletion"   // keys were deleted recursively; the prefix
+	TimelineDeletion   TimelineKind = "deletion"   // keys were deleted recursively, by a transaction or in a burst; the prefix
 	TimelineCheck      TimelineKind = "check"      // a check changed its status; its service, or its ID if it has none
 	TimelineLock       TimelineKind = "lock"       // a session lost a lock without releasing it; the key
+	TimelineService    TimelineKind = "service"    // an instance of a service was deregistered; the service
+	TimelineRefusal    TimelineKind = "refusal"    // the catalog refused a node's updates of a service or its checks; the service
 )
 
 // TimelineKinds returns the kinds of this version.
@@ -54,11 +56,12 @@ func TimelineKinds() []TimelineKind {
 	return []TimelineKind{
 		TimelineElection, TimelineQuorum, TimelineStall, TimelineFinding, TimelineStart, TimelineExit, TimelineRepair, TimelineMembership,
 		TimelineNode, TimelineUsage, TimelineQuota, TimelineSettings, TimelineACL, TimelineRestore, TimelineDeletion, TimelineCheck, TimelineLock,
+		TimelineService, TimelineRefusal,
 	}
 }
 
-// A TimelineEvent is something that happened in a cluster, or a condition that lasted for some time. It contains no value,
-// no secret and no output of a check. Its texts may contain any characters that clients have put into names.
+// A TimelineEvent is something that happened in a cluster, or a condition that lasted for some time. It contains no value
+// of a key, no secret and no output of a check. Its texts may contain any characters that clients have put into names.
 type TimelineEvent struct {
 	// ID is the same on all servers.
 	ID   string       `json:"id"`
@@ -80,9 +83,14 @@ type TimelineEvent struct {
 	Keys  int64  `json:"keys,omitempty"`
 	// Author is nil unless a client caused the event, and the reader has operator or ACL read permission.
 	Author *TimelineAuthor `json:"author,omitempty"`
+	// Action names a change that the audit log also has, such as kv.delete_tree or acl.policy.update.
+	Action string `json:"action,omitempty"`
+	// Change is what an undo of the event reverts. It is zero unless the history of keys recorded it, which may have lost it since.
+	Change ChangeID `json:"change,omitzero"`
 
-	Check *CheckChange `json:"check,omitempty"`
-	Lock  *LostLock    `json:"lock,omitempty"`
+	Setting *SettingChange `json:"setting,omitempty"`
+	Check   *CheckChange   `json:"check,omitempty"`
+	Lock    *LostLock      `json:"lock,omitempty"`
 }
 
 // A TimelineSpan is the duration of a condition. If it is not ongoing and has no end, its observer has disappeared.
@@ -99,6 +107,8 @@ type TimelineSpan struct {
 type TimelineAuthor struct {
 	// Accessor is the accessor ID of its token. It is empty while ACLs are disabled.
 	Accessor string `json:"accessor,omitempty"`
+	// Description is the start of the token's description at that time.
+	Description string `json:"description,omitempty"`
 	// Node received the request, from Address.
 	Node    string `json:"node"`
 	Address string `json:"address,omitempty"`
@@ -110,10 +120,19 @@ func (a TimelineAuthor) String() string {
 	if a.Accessor != "" {
 		text = "token " + a.Accessor
 	}
+	if a.Description != "" {
+		text = fmt.Sprintf("%q (%s)", a.Description, text)
+	}
 	if a.Address != "" {
 		text += " from " + a.Address
 	}
 	return text + " through node " + a.Node
+}
+
+// A SettingChange has the values of the setting in the event's Subject. An empty one stands for the default.
+type SettingChange struct {
+	From string `json:"from,omitempty"`
+	To   string `json:"to,omitempty"`
 }
 
 // A CheckChange is a transition of a check on the event's Node.

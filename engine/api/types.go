@@ -169,6 +169,8 @@ type Problem struct {
 	Failing bool `json:"failing,omitempty"`
 	// Kind classifies the problem, for example as backup, certificate or diverged. It may be empty.
 	Kind string `json:"kind,omitempty"`
+	// Subjects is nil unless the problem is about something whose name requires a permission.
+	Subjects *Subjects `json:"subjects,omitempty"`
 }
 
 // String formats the problem on one line.

@@ -19,6 +19,8 @@ const (
 	authorLevel = formatlevel.V16
 	// maxDescription is how many bytes of a token's description an author has. Replicas must agree on it.
 	maxDescription = 100
+	// maxRetained limits the size of the tokens whose descriptions are cached.
+	maxRetained = 4 << 20
 )
 
 // AuthorFor returns the Author for a command of this partition. It calls sender only if the history or a notice can use the result.
@@ -57,6 +59,7 @@ func (v *state) token(accessor []byte) *row {
 type authors struct {
 	shared       undo.Authors
 	descriptions map[*row][]byte // by token; rows are immutable
+	retained     int             // the size of those rows
 }
 
 // of returns the author of the command just applied.
@@ -77,9 +80,10 @@ func (a *authors) describe(token *row) []byte {
 	if known || token == nil {
 		return description
 	}
-	if a.descriptions == nil || len(a.descriptions) >= undo.MaxAuthors {
-		a.descriptions = map[*row][]byte{}
+	if a.descriptions == nil || a.retained > maxRetained {
+		a.descriptions, a.retained = map[*row][]byte{}, 0
 	}
+	a.retained += len(token.value)
 	var fields struct{ Description string }
 	_ = json.Unmarshal(rowOf(tableACL, token).json, &fields) // any other JSON has no description
 	description = []byte(shortDescription(fields.Description))

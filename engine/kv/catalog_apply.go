@@ -185,6 +185,9 @@ func (t *txn) deleteRow(table tableID, key []byte) {
 		if table == tableACL && isPolicyOrRole(key) {
 			t.markPermissionsChanged()
 		}
+		if table == tableACL {
+			t.noticeACL(key, &was, nil)
+		}
 		t.unlinkObject(table, key, &was)
 		t.removeRow(table, key)
 		t.markChanged(tableDefs[table].query, nil)
@@ -205,6 +208,7 @@ func (t *txn) deleteRow(table tableID, key []byte) {
 	}
 	t.removeRow(table, key)
 	if table == tableServices {
+		t.noticeRemovedService(node, &was)
 		t.markChanged(QueryNode, node)
 		t.markServiceChanged(was.ref)
 		return

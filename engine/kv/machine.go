@@ -156,11 +156,14 @@ func (m *StateMachine) applyOnce(t *txn, f *frame, res *Result) {
 			return
 		}
 	}
+	noticed := len(t.notices)
 	t.apply(f, res)
 	m.buried.bury(t)
+	recorded := t.recorded
 	if t.history != nil {
 		m.addToHistory(t, f)
 	}
+	m.completeNotices(t, f, noticed, recorded)
 	if o != nil {
 		o.remember(f.id.Seq, *res)
 	}
@@ -178,6 +181,7 @@ type txn struct {
 	changes changes
 	ended   []Ended
 	notices []Notice
+	removal removal     // by the current command, for its notice
 	deleted []tombstone // by the current command, for tombstoneQueue.bury
 
 	now         uint64         // the time of the entry in microseconds, or 0
@@ -318,6 +322,9 @@ func (t *txn) deleteAs(action undo.Action, key []byte) {
 	}
 	if t.history != nil {
 		t.record(action, key, old, true)
+	}
+	if action == undo.Delete && t.holder(key) == nil {
+		t.removal.add(key)
 	}
 	t.tree.Delete(key)
 	t.keys--

@@ -18,21 +18,27 @@ type Notice struct {
 	Kind api.TimelineKind
 	// Index is the partition's index after the change.
 	Index uint64
-	// Name is the prefix of a deletion, the name of a setting, or the check for which a session lost its locks.
+	// Name is the prefix of a deletion, the name of a setting or an ACL object, or the check for which a session lost its locks.
 	Name string
 	// Count is the number of keys that were deleted or restored.
 	Count int64
-	// Removed means that a node was deregistered, or that a setting was reset to its default.
+	// Removed means that a node, a service or an ACL object was removed, or that a setting was reset to its default.
 	Removed bool
-	// Again means that the ACL system had been bootstrapped before.
+	// Again means that the ACL system had been bootstrapped before, or that an ACL object existed.
 	Again bool
+	// ByKey means that a deletion has named its keys one by one. Name is then the folder that has them all.
+	ByKey bool
+	// Undoable means that the history has recorded what the command did to keys.
+	Undoable bool
+	// Author is nil below level 16, and unless a client has requested the command.
+	Author *Author
 	// Keys are the locks that a session lost, and Loss is why.
 	Keys [][]byte
 	Loss api.LockLoss
 
 	session      string
-	row, service []byte // the value of a session's row, or the JSON of a node or a check; that of the check's service
-	from, to     string // the status of a check
+	row, service []byte // the value of a session's row, or the JSON of a node, a check or an object; that of a service
+	from, to     string // the status of a check, or the value of a setting
 }
 
 // The Flags of an OpEndSession from the leader say why it invalidates the session. They do not affect the state.
@@ -51,7 +57,7 @@ func (n *Notice) Session() Session {
 	return s
 }
 
-// Node returns the name of the node that was registered or deregistered.
+// Node returns the name of the node that was registered or deregistered, or that had the service.
 func (n *Notice) Node() string {
 	var node struct{ Node string }
 	_ = json.Unmarshal(n.row, &node) // encoded by NodeOp
@@ -165,7 +171,11 @@ func (t *txn) noticeSettings(changes map[string]*string) {
 		was, set := t.settings.Set[name]
 		next := changes[name]
 		if set != (next != nil) || set && was != *next {
-			t.notice(Notice{Kind: api.TimelineSettings, Name: name, Removed: next == nil})
+			n := Notice{Kind: api.TimelineSettings, Name: name, Removed: next == nil, from: was}
+			if next != nil {
+				n.to = *next
+			}
+			t.notice(n)
 		}
 	}
 }

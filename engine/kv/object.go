@@ -151,6 +151,9 @@ func (t *txn) setObject(table tableID, o *txnOp, was, next *catalogRow) string {
 	if table == tableACL && string(o.key) == BootstrapName {
 		t.notice(Notice{Kind: api.TimelineACL, Again: was.json != nil})
 	}
+	if table == tableACL {
+		t.noticeACL(o.key, was, next)
+	}
 	t.unlinkObject(table, o.key, was)
 	t.putRow(table, o)
 	t.linkObject(table, o.key, next)

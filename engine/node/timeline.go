@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/repair"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
@@ -36,6 +37,7 @@ func (n *Node) newTimeline() *timeline.Timeline {
 	return timeline.New(timeline.Config{
 		Node: n.cfg.Node, Version: n.cfg.Version, Dir: dir, FS: n.cfg.Disks.FS(dir),
 		Peers: n.timelinePeers, Call: n.callTimeline, ReadTimeout: clusterstatus.Timeout, Logger: n.log.Named("timeline"),
+		Audit: n.log.Named("audit"), HideSecrets: func(text string) string { return acl.HideSecrets(text, n.access.Accessor) },
 	})
 }
 

@@ -101,8 +101,8 @@ func TestTokensOfDefinitions(t *testing.T) {
 		c.createServiceToken(a, appToken, "web") // after the start: the nodes retry
 		c.awaitInstances("web", "a", "n")
 		for _, at := range []endpoint{a, n} {
-			c.awaitResponse(at, "/_status/stores", `service \"vault\", with acl.tokens.config_file_service_registration: Permission denied`)
-			c.awaitResponse(at, "/_status/stores", `service \"payments\", with the token of its definition: ACL not found`)
+			c.awaitResponse(at, "/_status/stores"+asRoot, `service \"vault\", with acl.tokens.config_file_service_registration: Permission denied`)
+			c.awaitResponse(at, "/_status/stores"+asRoot, `service \"payments\", with the token of its definition: ACL not found`)
 		}
 		c.awaitResponse(a, "/_status/cluster", `service \"vault\" on n: Permission denied`)
 		c.awaitResponse(a, "/v1/health/node/n"+asRoot, `"disk"`)
@@ -156,7 +156,7 @@ func TestTokenOfRegistrationIsDeleted(t *testing.T) {
 		time.Sleep(2 * time.Minute) // virtual: a full comparison and an audit
 		c.awaitInstances("web", "a", "n")
 		for _, at := range []endpoint{c.Node("a"), n} {
-			c.expectResponse(at, "GET /_status/stores", "", http.StatusOK, `service \"web\", with the token of its registration: ACL not found`)
+			c.expectResponse(at, "GET /_status/stores"+asRoot, "", http.StatusOK, `service \"web\", with the token of its registration: ACL not found`)
 		}
 		for _, change := range [][2]string{{"check/fail/ttl?", "check/pass/ttl?"}, {"service/maintenance/web?enable=true&", "service/maintenance/web?enable=false&"}} {
 			each("PUT /v1/agent/"+change[0]+"token="+vaultToken, "")
@@ -240,7 +240,7 @@ func TestRestoreWithServiceTokens(t *testing.T) {
 		c.expectResponse(a, "PUT /v1/snapshot"+asRoot, archive, http.StatusOK, "")
 		c.awaitInstances("web", "a", "n")
 		for _, at := range []endpoint{a, n} {
-			c.awaitResponse(at, "/_status/stores", `service \"vault\", with the token of its registration: ACL not found`)
+			c.awaitResponse(at, "/_status/stores"+asRoot, `service \"vault\", with the token of its registration: ACL not found`)
 		}
 		c.awaitInstances("vault")
 

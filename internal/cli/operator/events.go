@@ -23,9 +23,10 @@ var eventsCommand = command.Command{
 	Synopsis: "Show what has happened in a cluster",
 	Usage:    "[options]",
 	Help: `Shows the cluster's timeline, the oldest event first: elections, outages, stalls, exits, repairs,
-findings of the status, membership, settings, restores, recursive deletions, failed checks and lost
-locks. It needs no leader. Events about keys, services and clients require a token that may read
-them. To fire a user event, see holdfast event.
+findings of the status, membership, settings, ACL changes, restores, deletions of many keys,
+deregistrations, failed checks and lost locks. A change has its author and, if the history of keys
+has recorded it, the command that undoes it. It needs no leader. Events about keys, services and
+clients require a token that may read them. To fire a user event, see holdfast event.
 
   $ holdfast events -since 2h
   $ holdfast events -kind stall,exit -node b
@@ -87,7 +88,7 @@ func addKinds(q *api.TimelineQuery, list string) error {
 	return nil
 }
 
-// printEvents prints one line per event, and the remedy of each condition that still holds.
+// printEvents prints one line per event, the remedy of each condition that still holds, and the undo of each change.
 func printEvents(page *command.Page, events []api.TimelineEvent) error {
 	for i := range events {
 		e := &events[i]
@@ -108,6 +109,9 @@ func printEvents(page *command.Page, events []api.TimelineEvent) error {
 		fmt.Fprintln(page)
 		if e.Span != nil && e.Span.Ongoing && e.Remedy != "" {
 			printable.Fprintf(page, "    %s\n", e.Remedy)
+		}
+		if !e.Change.IsZero() {
+			printable.Fprintf(page, "    To undo this: %s\n", e.Change.UndoCommand(e.Partition))
 		}
 	}
 	return page.Flush()

@@ -15,6 +15,8 @@ import (
 type Family struct {
 	// Prefix precedes the subject in a name, and Placeholder stands for the subject in lists of names.
 	Prefix, Placeholder string
+	// OfKeys means that the subject is a key prefix, which not every reader of the settings may learn.
+	OfKeys bool
 	// Level is the lowest partition level at which they may be set, and Max is how many of them may be set.
 	Level uint64
 	Max   int
@@ -26,7 +28,7 @@ type Family struct {
 // Families must not be modified. The rules for changing All apply to it too.
 var Families = []Family{
 	{
-		Prefix: PrefixQuota, Placeholder: "<prefix>", Level: formatlevel.V10, Max: 256,
+		Prefix: PrefixQuota, Placeholder: "<prefix>", OfKeys: true, Level: formatlevel.V10, Max: 256,
 		Check: func(prefix, value string) error { _, err := ParsePrefixQuota(prefix, value); return err },
 		Help:  "the most data that the keys with this prefix may use, such as `100MiB`",
 	},
@@ -43,7 +45,7 @@ var Families = []Family{
 		Help: "how many reads, and how many writes, each server accepts per second from the applications behind this client node",
 	},
 	{
-		Prefix: HistoryExclude, Placeholder: "<prefix>", Level: formatlevel.V14, Max: 64, Check: checkHistoryExclude,
+		Prefix: HistoryExclude, Placeholder: "<prefix>", OfKeys: true, Level: formatlevel.V14, Max: 64, Check: checkHistoryExclude,
 		Help: "`true` keeps the keys with this prefix out of the history, and purges what it has of them",
 	},
 }

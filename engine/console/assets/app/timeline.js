@@ -15,7 +15,16 @@
     return note(span.interrupted ? `${length}, until ${span.observer} stopped` : `for ${length}`);
   }
 
-  const author = (a) => `By ${a.accessor ? "token " + a.accessor : "a client"}${a.address ? " from " + a.address : ""} through node ${a.node}.`;
+  function author(a) {
+    const token = a.accessor ? "token " + a.accessor : "a client";
+    const who = a.description ? `“${a.description}” (${token})` : token;
+    return `By ${who}${a.address ? " from " + a.address : ""} through node ${a.node}.`;
+  }
+
+  // The form that holdfast events prints, and that every command and form accepts.
+  const time = (at) => h("time", { datetime: at, title: new Date(at).toString() }, at.replace(/\.\d+/, ""));
+
+  const undo = ({ change, partition }) => change && link(`Undo change ${change}`, "undo", { change, partition });
 
   // Each of these makes the list incomplete.
   const caveats = (t) => [
@@ -27,12 +36,12 @@
 
   views.timeline = ({ kind, node, subject }) => {
     const list = new List("event", {
-      Time: (e) => [h("time", { datetime: e.at, title: e.at }, new Date(e.at).toLocaleString()), lasted(e)],
+      Time: (e) => [time(e.at), lasted(e)],
       Kind: (e) => link(e.kind, "timeline", { kind: e.kind, node, subject }),
       Node: (e) => (e.node ? link(e.node, "timeline", { kind, node: e.node, subject }) : "–"),
       Event: (e) => [e.summary[0].toUpperCase() + e.summary.slice(1), e.detail ? ": " + e.detail : "", ".",
-        note(e.author && author(e.author)), note(e.span?.ongoing && e.remedy)],
-    }, (e) => [e.kind, e.node, e.summary, e.detail, e.author?.accessor].join(" "));
+        note(e.author && author(e.author)), note(e.span?.ongoing && e.remedy), note(undo(e))],
+    }, (e) => [e.kind, e.node, e.summary, e.detail, e.author && author(e.author)].join(" "));
     const selection = [kind && `of the kind ${kind}`, node && `about node ${node}`, subject && `about ${subject}`].filter(Boolean);
     const notes = h("div");
     return {

@@ -53,5 +53,6 @@ func (e *Endpoints) diagnostics(w http.ResponseWriter, r *http.Request, p *reque
 	case err != nil: // with a status of 500 or above, a client node would take this server for the faulty one
 		return request.Error(http.StatusFailedDependency, fmt.Sprintf("no diagnostics of node %s: %s", node, redact.URLs(err.Error())))
 	}
+	d.Status.Problems = e.guard.ReadableProblems(r.Context(), d.Status.Problems)
 	return request.WriteJSON(w, d, p.Pretty)
 }

@@ -32,10 +32,12 @@ const (
 	auditValueBytes = 512
 )
 
-// audit logs denied requests and administrative actions. Logging does not wait for a disk.
+// audit logs denied requests and administrative actions. Package timeline adds the changes that were applied. Logging does not
+// wait for a disk.
 type audit struct {
-	log hclog.Logger
-	mu  struct {
+	log    hclog.Logger
+	tokens TokenVerifier
+	mu     struct {
 		sync.Mutex
 		second  time.Time // in which lines are counted
 		lines   int
@@ -70,15 +72,21 @@ func (a *audit) write(level hclog.Level, message string, r *http.Request, droppe
 	fields = append(append(fields, "method", r.Method, "path", r.URL.Path), sourceOf(r)...)
 	args := make([]any, 0, len(fields)+2)
 	for _, s := range fields {
-		if len(s) > auditValueBytes {
-			s = fmt.Sprintf("%s... (%d bytes)", strings.ToValidUTF8(s[:auditValueBytes], ""), len(s))
-		}
-		args = append(args, s)
+		args = append(args, a.loggable(s))
 	}
 	if dropped > 0 {
 		args = append(args, "more_before", dropped)
 	}
 	a.log.Log(level, message, args...)
+}
+
+// loggable truncates a text, and hides the secrets in it.
+func (a *audit) loggable(text string) string {
+	shown := acl.HideSecrets(text[:min(len(text), 2*auditValueBytes)], a.tokens.Accessor) // also one that the truncation would split
+	if len(text) <= auditValueBytes {
+		return shown
+	}
+	return fmt.Sprintf("%s... (%d bytes)", strings.ToValidUTF8(shown[:min(len(shown), auditValueBytes)], ""), len(text))
 }
 
 // sourceOf returns the fields that identify the sender of a request. For a relayed request they are what the client node
@@ -154,6 +162,9 @@ var errAborted = errors.New("the response was aborted")
 func (g *Guard) Audited(action string, needs Right, serve request.Handler, w http.ResponseWriter, r *http.Request, p *request.Params) error {
 	route := strings.TrimSuffix(r.URL.Path, p.Rest)
 	fields := []string{"action", action, "by", g.actor(r)} // now, because the action may delete the token or disable ACLs
+	if description := Author(r.Context()).Description; description != "" {
+		fields = append(fields, "by_description", description)
+	}
 	query := r.URL.Query()
 	for _, name := range auditedParams {
 		if query.Has(name) {

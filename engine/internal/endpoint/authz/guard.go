@@ -77,7 +77,7 @@ func New(node *request.Node, cfg Config) *Guard {
 		Setup:        cfg.Backend,
 		node:         node,
 		backend:      cfg.Backend,
-		audit:        audit{log: node.Log.Named("audit")},
+		audit:        audit{log: node.Log.Named("audit"), tokens: cfg.Access},
 		services:     cfg.Services,
 		controller:   cfg.Admission,
 		joiner:       cfg.Joiner,

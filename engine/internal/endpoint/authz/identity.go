@@ -149,7 +149,7 @@ func (g *Guard) Holder(ctx context.Context, hash string) (*acl.Identity, error) 
 var ErrACLsOff = request.Error(http.StatusUnauthorized, "ACL support disabled")
 
 // HiddenSecret replaces a secret in responses and logs.
-const HiddenSecret = "<hidden>"
+const HiddenSecret = acl.HiddenSecret
 
 // ErrHiddenSecret means that a client has copied HiddenSecret from a response, and uses it as a token.
 var ErrHiddenSecret = errors.New(HiddenSecret + " is a placeholder for a secret that could not be read: " +

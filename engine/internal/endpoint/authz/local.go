@@ -118,7 +118,7 @@ func visible[T any](o Local, all map[string]T, may func(T) bool) map[string]T {
 
 // by returns the sender of a change.
 func (o Local) by(check localstate.Permit) *localstate.Caller {
-	return &localstate.Caller{Token: o.token, Permit: check, Claims: o.claims}
+	return &localstate.Caller{Token: o.token, Permit: check, Claims: o.claims, Author: Author(o.ctx)}
 }
 
 // charged makes the sender of a change pay for the entries that it adds.

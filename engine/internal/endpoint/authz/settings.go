@@ -5,8 +5,11 @@ package authz
 
 import (
 	"context"
+	"maps"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
@@ -15,8 +18,14 @@ import (
 // names of settings appear in the audit log and the timeline. A current setting can still be changed or reset.
 func (g *Guard) RefuseSecretNames(ctx context.Context, change map[string]*string, current map[string]string) error {
 	for name := range change {
+		if _, exists := current[name]; exists {
+			continue
+		}
 		id, namesToken := strings.CutPrefix(name, settings.TokenRate)
-		if _, exists := current[name]; exists || !namesToken {
+		if !namesToken && g.hasSecret(name) {
+			return request.BadRequest("the name of the setting contains the secret of a token")
+		}
+		if !namesToken {
 			continue
 		}
 		id = strings.ToLower(strings.TrimSpace(id)) // the audit log also has invalid names
@@ -25,4 +34,21 @@ func (g *Guard) RefuseSecretNames(ctx context.Context, change map[string]*string
 		}
 	}
 	return nil
+}
+
+// ReadableSettings omits the settings whose names the caller may not read. Earlier releases accepted a name with a secret,
+// which only a caller that can reset it sees.
+func (g *Guard) ReadableSettings(ctx context.Context, s api.Settings) (api.Settings, error) {
+	if g.Setup.IsOwner(secretIn(ctx)) {
+		return s, nil
+	}
+	id, err := g.Identity(ctx)
+	if err != nil || id.May(acl.Operator, "", acl.Write) {
+		return s, err
+	}
+	readable := func(name *string) bool { return mayReadNameOf(id, *name) && !g.hasSecret(*name) }
+	s.Set = FilterReadable(ctx, s.Set, readable)
+	s.Settings = maps.Clone(s.Settings)
+	maps.DeleteFunc(s.Settings, func(name, _ string) bool { return !readable(&name) })
+	return s, nil
 }

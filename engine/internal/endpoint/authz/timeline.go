@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/timeline"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 )
 
@@ -38,7 +39,10 @@ func (g *Guard) Events(ctx context.Context, q api.TimelineQuery) (api.Timeline, 
 		return g.eventsFor(ctx, acl.Manager(acl.OwnerName), q), nil
 	}
 	if why := g.checksTokens(ctx); why != nil {
-		t := g.backend.Timeline().Read(ctx, q, isPublicEvent)
+		t := g.backend.Timeline().Read(ctx, q, func(e *api.TimelineEvent) bool {
+			hideUntypedNames(e)
+			return isPublicEvent(e)
+		})
 		t.Dropped, t.Withheld = nil, why.Error()
 		return t, nil //nolint:nilerr // the response reports it
 	}
@@ -52,9 +56,13 @@ func (g *Guard) Events(ctx context.Context, q api.TimelineQuery) (api.Timeline, 
 func (g *Guard) eventsFor(ctx context.Context, id *acl.Identity, q api.TimelineQuery) api.Timeline {
 	operates := id.May(acl.Operator, "", acl.Read)
 	seesAuthors := operates || id.May(acl.ACL, "", acl.Read)
+	seesNames := operates && id.MayAll(acl.Service, "", acl.Read) && id.MayAll(acl.Node, "", acl.Read)
 	t := g.backend.Timeline().Read(ctx, q, func(e *api.TimelineEvent) bool {
 		if !seesAuthors {
 			e.Author = nil
+		}
+		if !seesNames {
+			hideUntypedNames(e)
 		}
 		return mayReadEvent(id, e, q.Exact)
 	})
@@ -82,6 +90,13 @@ func (g *Guard) checksTokens(ctx context.Context) error {
 	return err
 }
 
+// hideUntypedNames removes the detail of the findings in which earlier releases have named services and client nodes.
+func hideUntypedNames(e *api.TimelineEvent) {
+	if kind := health.Kind(e.Subject); e.Kind == api.TimelineFinding && (kind == health.Services || kind == health.Revoked) {
+		e.Detail = ""
+	}
+}
+
 // isPublicEvent reports whether an event is about the health of the servers, and names nothing of their clients.
 func isPublicEvent(e *api.TimelineEvent) bool {
 	switch e.Kind {
@@ -96,7 +111,11 @@ func isPublicEvent(e *api.TimelineEvent) bool {
 // its subject, and so does not discover it.
 func mayReadEvent(id *acl.Identity, e *api.TimelineEvent, named bool) bool {
 	switch e.Kind {
-	case api.TimelineSettings, api.TimelineUsage:
+	case api.TimelineSettings:
+		return mayReadSubject(id, api.Subject{Type: api.SubjectSetting, Name: e.Subject})
+	case api.TimelineService, api.TimelineRefusal:
+		return mayReadSubject(id, api.Subject{Type: api.SubjectService, Name: e.Subject, Node: e.Node})
+	case api.TimelineUsage:
 		return id.May(acl.Operator, "", acl.Read)
 	case api.TimelineACL:
 		return id.May(acl.ACL, "", acl.Read)
@@ -140,18 +159,7 @@ func (g *Guard) attribute(ctx context.Context, partition string, cmd *kv.Command
 }
 
 func (g *Guard) timelineAuthor(ctx context.Context) api.TimelineAuthor {
-	author := api.TimelineAuthor{Node: g.backend.Timeline().Node()}
-	origin := request.OriginOf(ctx)
-	if origin != nil {
-		author.Node = origin.Node
-	}
-	if address := hostOf(ctx, origin).Addr(); address.IsValid() {
-		author.Address = address.String()
-	}
-	if c, _ := ctx.Value(callerKey{}).(*caller); c != nil {
-		if id := cmp.Or(c.is, c.decided.Load()); id != nil {
-			author.Accessor = id.Accessor
-		}
-	}
-	return author
+	author := Author(ctx)
+	author.Node = cmp.Or(author.Node, g.backend.Timeline().Node())
+	return *timeline.AuthorOf(&author)
 }

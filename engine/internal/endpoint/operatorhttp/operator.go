@@ -91,7 +91,11 @@ const maxSettingsBody = 64 << 10
 
 func (e *Endpoints) Settings(w http.ResponseWriter, r *http.Request, p *request.Params) error {
 	if r.Method == http.MethodGet {
-		return request.WriteJSON(w, e.cfg.Backend.Settings(), p.Pretty)
+		readable, err := e.guard.ReadableSettings(r.Context(), e.cfg.Backend.Settings())
+		if err != nil {
+			return err
+		}
+		return request.WriteJSON(w, readable, p.Pretty)
 	}
 	body, err := request.ReadBody(w, r, maxSettingsBody)
 	if err != nil {

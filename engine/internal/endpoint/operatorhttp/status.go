@@ -56,6 +56,7 @@ func (e *Endpoints) Stores(w http.ResponseWriter, r *http.Request, p *request.Pa
 	if r.TLS != nil || request.OriginOf(r.Context()) != nil { // hide the configuration, because this route needs no token
 		s.Config = nil
 	}
+	s.Problems = e.guard.ReadableProblems(r.Context(), s.Problems)
 	if s.Stores == nil {
 		s.Stores = []api.Store{}
 	}
@@ -74,5 +75,6 @@ func (e *Endpoints) ClusterStatus(w http.ResponseWriter, r *http.Request, p *req
 	if err != nil {
 		return err
 	}
+	status = e.cfg.Surveyor.For(r.Context(), status, request.SecretOf(r), e.guard.ReadableProblems)
 	return request.WriteJSON(w, status, p.Pretty)
 }

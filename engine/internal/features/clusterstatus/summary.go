@@ -29,6 +29,9 @@ type Cluster struct {
 	Backup  *api.Backup       `json:"backup,omitempty"`
 	// History has the recent incidents of all servers, the newest first.
 	History []api.Incident `json:"history"`
+
+	observed []observation
+	brief    bool // the servers have no reports
 }
 
 // Server is the status of one server. If Error is set, only its name, address, vote and verdict are known.
@@ -49,6 +52,7 @@ type Server struct {
 // withoutReports returns a copy of c without the servers' reports.
 func (c *Cluster) withoutReports() *Cluster {
 	brief := *c
+	brief.brief = true
 	brief.Servers = slices.Clone(c.Servers)
 	for i := range brief.Servers {
 		brief.Servers[i].Report = nil
@@ -75,7 +79,7 @@ type observation struct {
 
 func summarize(self *api.NodeStores, all []observation, now time.Time) *Cluster {
 	slices.SortFunc(all, func(a, b observation) int { return cmp.Compare(a.Name, b.Name) })
-	c := &Cluster{Name: self.Cluster, Observer: self.Node, At: now}
+	c := &Cluster{Name: self.Cluster, Observer: self.Node, At: now, observed: all}
 	var nodes []health.Node
 	var reports []*api.NodeStores
 	for _, o := range all {

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 const (
@@ -48,7 +49,7 @@ type Surveyor struct {
 	latest *Cluster
 	began  time.Time // when the survey for latest started
 
-	usageTurn chan struct{} // held during Usage; depth 1; never closed
+	usageTurn chan struct{} // held during Usage and For; depth 1; never closed
 }
 
 // New returns a Surveyor. Its connections are closed with the network that Dial uses.
@@ -127,6 +128,7 @@ func (s *Surveyor) survey(ctx context.Context) *Cluster {
 	defer cancel()
 	self, servers := s.cfg.Self(), s.cfg.Servers()
 	self.Config = nil // the status needs no token
+	self.Problems = health.Public(self.Problems)
 	all := make([]observation, len(servers))
 	var wg sync.WaitGroup
 	for i, server := range servers {
@@ -134,20 +136,20 @@ func (s *Surveyor) survey(ctx context.Context) *Cluster {
 		if server.Name == self.Node {
 			all[i].report = &self
 		} else {
-			wg.Go(func() { all[i].report, all[i].err = s.report(ctx, server.Name) })
+			wg.Go(func() { all[i].report, all[i].err = s.report(ctx, server.Name, nil) })
 		}
 	}
 	wg.Wait()
 	return summarize(&self, all, time.Now())
 }
 
-func (s *Surveyor) report(ctx context.Context, name string) (*api.NodeStores, error) {
+func (s *Surveyor) report(ctx context.Context, name string, header http.Header) (*api.NodeStores, error) {
 	url, err := s.url(name, "/_status/stores")
 	if err != nil {
 		return nil, err
 	}
 	report := new(api.NodeStores)
-	if err := (jsonclient.Client{Transport: s.transport, MaxBytes: maxReport}).Read(ctx, url, report); err != nil {
+	if err := (jsonclient.Client{Transport: s.transport, MaxBytes: maxReport, Header: header}).Read(ctx, url, report); err != nil {
 		if ctx.Err() != nil {
 			err = fmt.Errorf("no response within %v", Timeout)
 		}
@@ -167,7 +169,7 @@ func (s *Surveyor) Reports(ctx context.Context, names []string) map[string]*api.
 	reports := map[string]*api.NodeStores{}
 	for _, name := range names {
 		wg.Go(func() {
-			if r, err := s.report(ctx, name); err == nil {
+			if r, err := s.report(ctx, name, nil); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				reports[name] = r

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
@@ -52,12 +53,16 @@ func (r *refusals) add(k refusal, err error) {
 }
 
 // recent describes the refusals of the last refusalTime, and forgets the others.
-func (r *refusals) recent() (all []string) {
+func (r *refusals) recent() (all []api.Subject) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	maps.DeleteFunc(r.mu.last, func(_ refusal, w refusedWrite) bool { return time.Since(w.at) > refusalTime })
 	for k, w := range r.mu.last {
-		all = append(all, fmt.Sprintf("%v on %s: %v", k.permission, k.node, w.err))
+		s := api.Subject{Type: api.SubjectNode, Name: k.name, Detail: fmt.Sprintf("%v on %s: %v", k.permission, k.node, w.err)}
+		if k.resource == acl.Service {
+			s.Type, s.Node = api.SubjectService, k.node
+		}
+		all = append(all, s)
 	}
 	return all
 }
@@ -68,8 +73,8 @@ func (a *Resolver) RefusalsProblem() *api.Problem {
 	if len(all) == 0 {
 		return nil
 	}
-	return &api.Problem{
-		Kind: string(health.Services), What: fmt.Sprintf("this server refuses %d of the registrations of client nodes", len(all)), Why: localstate.Summarize(all),
-		Next: localstate.TokenRemedy + " Upgrade a client node that runs 0.2.0 or earlier, because it sends no token.",
-	}
+	return health.About(api.Problem{
+		Kind: string(health.Services), What: fmt.Sprintf("this server refuses %d of the registrations of client nodes", len(all)),
+		Next: localstate.TokenRemedy,
+	}, all...)
 }

@@ -4,16 +4,13 @@
 package timeline
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 )
 
 const (
@@ -23,8 +20,6 @@ const (
 	authorTime = 10 * time.Minute
 	// quietTime separates a single deletion, which is logged and saved at once, from a series, which waits for the next Observe.
 	quietTime = time.Second
-	// maxSessionName is the length at which the name of a session is truncated.
-	maxSessionName = 128
 )
 
 // The inbox takes what the path of writes produces, without decoding or formatting it. Timeline.drain does that later.
@@ -37,6 +32,7 @@ type inbox struct {
 		// Most sessions end without a lock, so their authors must not displace that of a deletion.
 		sessions, others []authorship
 		changed          bool
+		bursts           bursts
 	}
 }
 
@@ -78,15 +74,22 @@ func (in *inbox) add(partition string, entry feature.Entry, notices []kv.Notice)
 	if in.mu.queues == nil {
 		in.mu.queues = map[api.TimelineKind]*queue{}
 	}
-	in.mu.changed = true
 	for i := range notices {
-		kind := notices[i].Kind
+		n := entryNotice{notices[i], partition, entry, i}
+		if n.ByKey {
+			inBurst := in.mu.bursts.add(&n)
+			if inBurst || n.Count == 1 {
+				continue
+			}
+		}
+		in.mu.changed = true
+		kind := n.Kind
 		q := in.mu.queues[kind]
 		if q == nil {
 			q = new(queue)
 			in.mu.queues[kind] = q
 		}
-		q.notices = append(q.notices, entryNotice{notices[i], partition, entry, i})
+		q.notices = append(q.notices, n)
 		if oldest := &q.notices[0]; len(q.notices) > limitOf(kind).total {
 			q.overflow += uint64(max(len(oldest.Keys), 1))
 			q.latest = oldest.entry.At
@@ -96,8 +99,9 @@ func (in *inbox) add(partition string, entry feature.Entry, notices []kv.Notice)
 }
 
 // Attribute names the author of the events that a command has caused. index is that of its result. This server may apply
-// the command before or after the call.
+// the command before or after the call. From level 16 the log has the author too, unless it has neither a token nor an address.
 func (t *Timeline) Attribute(partition string, op kv.Op, index uint64, author api.TimelineAuthor) {
+	author.Description = t.cfg.HideSecrets(author.Description)
 	in := &t.inbox
 	in.mu.Lock()
 	defer in.mu.Unlock()
@@ -129,30 +133,38 @@ func (in *inbox) take(now time.Time) (queues map[api.TimelineKind]*queue, author
 	return queues, slices.Concat(in.mu.sessions, in.mu.others)
 }
 
-// drain moves the inbox into the set.
+// takeBursts is bursts.take.
+func (in *inbox) takeBursts(now time.Time, final bool) (grown, ended []record) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	return in.mu.bursts.take(now, final)
+}
+
+// drain moves the inbox into the set and the audit log.
 func (t *Timeline) drain() {
 	t.inbox.draining.Lock()
 	defer t.inbox.draining.Unlock()
-	queues, authors := t.inbox.take(time.Now())
-	var records []record
+	now := time.Now()
+	queues, authors := t.inbox.take(now)
+	grown, records := t.inbox.takeBursts(now, t.hasExited())
 	for kind, q := range queues {
 		records = append(records, q.records(limitOf(kind).total)...)
 	}
+	t.hideSecrets(grown)
+	t.hideSecrets(records)
+
 	t.mu.Lock()
 	for kind, q := range queues {
 		t.mu.set.kinds[kind].countUnlessKnown(q.overflow, q.latest)
 	}
-	for _, r := range records {
+	for _, r := range slices.Concat(grown, records) {
 		t.mu.set.put(r)
 	}
 	attributed := t.attributeLocked(authors)
 	t.mu.Unlock()
-	for _, r := range attributed {
-		if r.Kind == api.TimelineDeletion {
-			t.cfg.Logger.Info("keys were deleted recursively", "prefix", r.Subject, "keys", r.Keys, "partition", r.Partition,
-				"by", r.Author.Accessor, "from", r.Author.Address, "node", r.Author.Node)
-		}
-	}
+
+	replayed := func(r record) bool { return r.At.Before(t.created) }
+	t.audit(append(slices.DeleteFunc(records, replayed), attributed...))
 }
 
 // records returns the newest events of the queue, at most limit, and adds the others to its overflow.
@@ -200,97 +212,4 @@ func (t *Timeline) attributeLocked(authors []authorship) (attributed []record) {
 		attributed = append(attributed, next)
 	}
 	return attributed
-}
-
-// event describes the notice. key selects one of its lost locks. The ID includes the time, because a recovery can make a term
-// and an index occur again.
-func (n *entryNotice) event(key int) api.TimelineEvent {
-	e := api.TimelineEvent{
-		ID: fmt.Sprintf("%s-%d-%d-%x-%04d-%d", n.partition, n.entry.Term, n.entry.Index, n.entry.At.UnixMilli(), n.position, key),
-		At: n.entry.At, Kind: n.Kind, Partition: n.partition, Index: n.Index, Keys: n.Count,
-	}
-	switch n.Kind {
-	case api.TimelineDeletion:
-		e.Subject = n.Name
-		e.Summary = fmt.Sprintf("a recursive deletion of %q removed %s", n.Name, plural.Count(int(n.Count), "key"))
-	case api.TimelineRestore:
-		e.Summary = fmt.Sprintf("a restore replaced all data of partition %s with %s", n.partition, plural.Count(int(n.Count), "key"))
-	case api.TimelineSettings:
-		e.Subject = n.Name
-		e.Summary = "the setting " + n.Name + either(n.Removed, " was reset to its default", " was changed")
-	case api.TimelineACL:
-		e.Summary = either(n.Again, "the ACL bootstrap was reset, and created a new management token", "the ACL system was bootstrapped")
-	case api.TimelineNode:
-		e.Node = n.Node()
-		e.Summary = either(n.Removed, "the node was removed from the catalog", "the node was added to the catalog")
-	case api.TimelineCheck:
-		describeCheck(&e, &n.Notice)
-	case api.TimelineLock:
-		describeLock(&e, &n.Notice, string(n.Keys[key]))
-	}
-	return e
-}
-
-func either(condition bool, yes, no string) string {
-	if condition {
-		return yes
-	}
-	return no
-}
-
-func describeCheck(e *api.TimelineEvent, n *kv.Notice) {
-	node, change := n.Check()
-	for _, name := range []*string{&change.ID, &change.ServiceID, &change.Service} {
-		*name = clip(*name, maxText)
-	}
-	e.Node, e.Subject, e.Check = node, change.ID, &change
-	e.Summary = fmt.Sprintf("the check %q", change.ID)
-	if change.ServiceID != "" {
-		e.Subject = change.Service
-		e.Summary += fmt.Sprintf(" of the service %q", change.Service)
-	}
-	switch {
-	case change.From == "":
-		e.Summary += " was registered as " + change.To
-	case change.To == "":
-		e.Summary += " was removed while it was " + change.From
-	default:
-		e.Summary += " changed from " + change.From + " to " + change.To
-	}
-}
-
-func describeLock(e *api.TimelineEvent, n *kv.Notice, key string) {
-	s := n.Session()
-	lock := api.LostLock{Session: s.ID, SessionName: clip(s.Name, maxSessionName), Reason: n.Loss, Check: n.Name}
-	for _, id := range slices.Concat(s.NodeChecks, s.ServiceChecks) {
-		if strings.EqualFold(id, n.Name) { // the state machine has only the lower case
-			lock.Check = id
-		}
-	}
-	holder := s.ID
-	if s.Name != "" {
-		holder = fmt.Sprintf("%s (%q)", s.ID, lock.SessionName)
-	}
-	e.Node, e.Subject, e.Lock = s.Node, key, &lock
-	e.Summary = fmt.Sprintf("the session %s lost the lock %q because %s", holder, key, reasonOf(&lock))
-}
-
-func reasonOf(lock *api.LostLock) string {
-	switch lock.Reason {
-	case api.LockTTLExpired:
-		return "its TTL expired"
-	case api.LockCheckFailed:
-		return fmt.Sprintf("its check %q failed", lock.Check)
-	case api.LockCheckRemoved:
-		return fmt.Sprintf("its check %q was removed", lock.Check)
-	case api.LockNodeDeregistered:
-		return "its node was deregistered"
-	case api.LockSessionDestroyed:
-		return "it was destroyed"
-	case api.LockKeyDeleted:
-		return "the key was deleted"
-	case api.LockRestored:
-		return "a snapshot was restored"
-	}
-	return "its TTL expired or its node did not respond"
 }

@@ -42,7 +42,7 @@ func (t *Timeline) Observe(now time.Time, s Sample) {
 	t.drain()
 	peers := t.cfg.Peers()
 	elections, changes := t.observer.observeGroups(now, &s)
-	present := slices.Concat(stalls(now, s.Report), findings(now, s.Report, peers), t.observer.usage.observe(now, &s))
+	present := slices.Concat(stalls(now, s.Report), findings(now, s.Report, peers), t.refusals(s.Report), t.observer.usage.observe(now, &s))
 	for _, e := range changes {
 		t.Record(e)
 	}
@@ -134,7 +134,9 @@ func stalls(now time.Time, r *api.NodeStores) (all []condition) {
 
 // findings returns the findings about this server, and about those that it cannot reach. The others report their own.
 func findings(now time.Time, self *api.NodeStores, peers []Peer) (all []condition) {
-	nodes := []health.Node{{Name: self.Node, Engine: health.Running, Report: self}}
+	public := *self
+	public.Problems = health.Public(self.Problems)
+	nodes := []health.Node{{Name: self.Node, Engine: health.Running, Report: &public}}
 	for _, p := range peers {
 		if p.Reachable {
 			continue

@@ -17,7 +17,7 @@ import (
 const sameCondition = 10 * time.Second
 
 // Read returns the events that match a query and that visible accepts, after it has exchanged changes with the other servers.
-// visible may remove the author from its argument. Read needs neither a leader nor a disk.
+// visible may remove the author and the detail from its argument. Read needs neither a leader nor a disk.
 func (t *Timeline) Read(ctx context.Context, q api.TimelineQuery, visible func(*api.TimelineEvent) bool) api.Timeline {
 	t.drain()
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.cfg.ReadTimeout) // a client that leaves must not make servers look missing
@@ -37,6 +37,9 @@ func (t *Timeline) Read(ctx context.Context, q api.TimelineQuery, visible func(*
 
 	out.Events = []api.TimelineEvent{}
 	for _, e := range eventsOf(records, running) {
+		if e.Kind == api.TimelineSettings { // earlier releases have recorded secrets
+			e.Subject, e.Summary = t.cfg.HideSecrets(e.Subject), t.cfg.HideSecrets(e.Summary)
+		}
 		if matches(&q, &e) && visible(&e) {
 			out.Events = append(out.Events, e)
 		}
@@ -63,6 +66,7 @@ func (t *Timeline) runningLocked() []uint64 {
 func eventsOf(records []*record, running []uint64) []api.TimelineEvent {
 	type identity struct{ node, partition, subject, summary string }
 	slices.SortFunc(records, byTime)
+	records = withoutPartialBursts(records)
 	events := make([]api.TimelineEvent, 0, len(records))
 	latest := map[identity]int{} // the position of the last span
 	for _, r := range records {

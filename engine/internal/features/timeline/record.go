@@ -49,6 +49,11 @@ type topic struct{ node, name string }
 
 func (r *record) topic() topic {
 	switch {
+	case r.Action == actionBurst || r.Action == actionDeleteKeys: // routine for some clients, under any prefix
+		by := cmp.Or(r.Author, &api.TimelineAuthor{})
+		return topic{r.Action + " " + r.Partition, cmp.Or(by.Accessor, by.Address)}
+	case strings.HasPrefix(r.Action, actionsOfTokens): // short-lived tokens must not displace the change of a policy
+		return topic{r.Action, either(r.Author == nil, "", "requested")}
 	case r.Check != nil:
 		return topic{r.Node, r.Check.ID}
 	case r.Lock != nil:

@@ -18,9 +18,11 @@ func limitOf(kind api.TimelineKind) limit {
 	switch kind {
 	case api.TimelineCheck, api.TimelineLock:
 		return limit{1000, 10}
-	case api.TimelineDeletion:
+	case api.TimelineACL:
+		return limit{1000, 100}
+	case api.TimelineDeletion, api.TimelineService:
 		return limit{1000, 20}
-	case api.TimelineFinding, api.TimelineNode:
+	case api.TimelineFinding, api.TimelineNode, api.TimelineRefusal:
 		return limit{500, 20}
 	}
 	return limit{200, 100}

@@ -30,7 +30,9 @@ type Config struct {
 	Call func(ctx context.Context, to contract.Server, request []byte) ([]byte, error)
 	// ReadTimeout is how long a read waits for another server.
 	ReadTimeout time.Duration
-	Logger      hclog.Logger
+	// HideSecrets replaces the secrets of tokens in a text. It must not block.
+	HideSecrets   func(string) string
+	Logger, Audit hclog.Logger
 }
 
 // A Peer is another server.
@@ -45,6 +47,8 @@ type Peer struct {
 type Timeline struct {
 	cfg Config
 	run uint64 // identifies this process; never 0
+	// created separates the entries that are replayed from new ones, which the audit log does not have yet.
+	created time.Time
 
 	inbox    inbox
 	observer observer
@@ -72,7 +76,7 @@ type Timeline struct {
 
 // New returns a timeline that records in memory until Start.
 func New(cfg Config) *Timeline {
-	t := &Timeline{cfg: cfg, run: rand.Uint64() | 1, share: make(chan struct{}, 1)}
+	t := &Timeline{cfg: cfg, run: rand.Uint64() | 1, created: time.Now(), share: make(chan struct{}, 1)}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.file = newWriter(t)
 	t.mu.set, t.mu.spans, t.mu.links = newSet(), map[string]*span{}, map[string]*link{}
@@ -103,10 +107,21 @@ func (t *Timeline) Record(e api.TimelineEvent) {
 	if e.At.IsZero() {
 		e.At = time.Now()
 	}
+	records := []record{{TimelineEvent: e}}
+	if e.Author != nil {
+		t.hideSecrets(records)
+	}
+	t.mu.Lock()
+	records[0].ID = t.nextIDLocked()
+	t.publishLocked(records[0])
+	t.mu.Unlock()
+	t.audit(records)
+}
+
+func (t *Timeline) hasExited() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	e.ID = t.nextIDLocked()
-	t.publishLocked(record{TimelineEvent: e})
+	return t.mu.exited
 }
 
 func (t *Timeline) nextIDLocked() string {

@@ -43,6 +43,7 @@ type server struct {
 func newServer(t testing.TB, dir string, fsys vfs.FS) *server {
 	s := &server{t: t, state: kv.New(), clock: time.Now, Timeline: New(Config{
 		Node: "a", Version: "1", Dir: dir, FS: fsys, Peers: func() []Peer { return nil }, ReadTimeout: time.Second, Logger: hclog.NewNullLogger(),
+		Audit: hclog.NewNullLogger(), HideSecrets: func(text string) string { return text },
 	})}
 	t.Cleanup(s.Close)
 	s.apply(kv.Command{Op: kv.OpLevel, Index: kv.LatestLevel()})
@@ -198,11 +199,13 @@ func TestEventsOfWrites(t *testing.T) {
 	s.want(api.TimelineCheck, check+"changed from passing to critical", check+"changed from critical to passing",
 		check+"changed from passing to warning", check+"was removed while it was warning")
 	s.want(api.TimelineNode, "the node was added to the catalog", "the node was removed from the catalog")
+	s.want(api.TimelineService, `the instance "db-1" of the service "DB" was deregistered`)
 
 	for _, value := range []*string{new("31s"), new("31s"), nil, nil} {
 		s.must(kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingMaxSyncDuration: value}}, nil)
 	}
-	s.want(api.TimelineSettings, "the setting storage.max_sync_duration was changed", "the setting storage.max_sync_duration was reset to its default")
+	s.want(api.TimelineSettings, "the setting storage.max_sync_duration was changed from its default to 31s",
+		"the setting storage.max_sync_duration was reset to its default from 31s")
 
 	s.apply(kv.Command{Op: kv.OpPut, Key: "app/a"}, kv.Command{Op: kv.OpPut, Key: "app/b"})
 	deletion := kv.TxnOp{Verb: kv.VerbDeleteTree, Key: "app/"}
@@ -216,8 +219,8 @@ func TestEventsOfWrites(t *testing.T) {
 	if diff := cmp.Diff(&author, s.read(api.TimelineDeletion).Events[0].Author); diff != "" {
 		t.Error(diff)
 	}
-	if text := encode(s.mu.set.since(0), nil); bytes.Contains(text, []byte("password")) || bytes.Contains(text, []byte("31s")) {
-		t.Errorf("the events have the output of a check or the value of a setting: %s", text)
+	if text := encode(s.mu.set.since(0), nil); bytes.Contains(text, []byte("password")) {
+		t.Errorf("the events have the output of a check: %s", text)
 	}
 }
 

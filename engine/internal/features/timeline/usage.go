@@ -12,12 +12,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// Findings need no token, so they name neither clients nor prefixes. The conditions in this file do, and need a permission.
+// Findings need no token, so they name no clients, prefixes or services. The conditions in this file do, and need a permission.
 const (
 	usageInterval = 10 * time.Second
 	// A client is recorded if it is refused, holds manyDescriptors, or sends highRate requests per second.
 	manyDescriptors = 256
 	highRate        = 1000
+	// maxRefusals is how many refused services a server records concurrently.
+	maxRefusals = 100
 )
 
 type usageObserver struct {
@@ -74,4 +76,24 @@ func largestPrefix(s *Sample) []condition {
 		Kind: api.TimelineQuota, Subject: p.Prefix, Summary: fmt.Sprintf("the largest prefix under the data quota was %q", p.Prefix),
 		Detail: fmt.Sprintf("it had %d bytes", p.DataBytes),
 	}}}
+}
+
+// refusals names the services whose updates do not reach the catalog.
+func (t *Timeline) refusals(r *api.NodeStores) (all []condition) {
+	for _, p := range r.Problems {
+		if health.KindOf(p.Kind) != health.Services || p.Subjects == nil {
+			continue
+		}
+		for _, s := range p.Subjects.List {
+			if s.Type != api.SubjectService || s.Name == "" || len(all) == maxRefusals {
+				continue
+			}
+			name := t.cfg.HideSecrets(s.Name)
+			all = append(all, condition{key: fmt.Sprintf("refusal %q %q", s.Node, name), event: api.TimelineEvent{
+				Kind: api.TimelineRefusal, Node: s.Node, Subject: name, Summary: fmt.Sprintf("the catalog refuses updates of the service %q", name),
+				Detail: t.cfg.HideSecrets(s.Detail), Remedy: p.Next,
+			}})
+		}
+	}
+	return all
 }

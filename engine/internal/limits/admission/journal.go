@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -17,12 +18,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // ReportWindow is how long the status shows a refusal, and the minimum time between log lines about one limit.
 const ReportWindow = time.Minute
 
-// A journal puts what the ledger records into the metrics, the log and the status. Only the log names clients.
+// A journal puts what the ledger records into the metrics, the log and the status. The status names a client only as a subject.
 type journal struct {
 	log hclog.Logger
 
@@ -104,6 +106,10 @@ func (j *journal) problems(now time.Time) (found []api.Problem) {
 func (e *episode) problem() api.Problem {
 	r := e.latest
 	p := api.Problem{Kind: string(health.Limited), Why: fmt.Sprintf("%s (%d so far)", r.Why, e.count), Next: r.Next}
+	if family, _ := settings.FamilyOf(r.Setting); family != nil {
+		p.Next = strings.Replace(r.Next, family.Pattern(), r.Setting, 1)
+		p.Subjects = &api.Subjects{List: []api.Subject{{Type: api.SubjectSetting, Name: r.Setting}}}
+	}
 	switch r.Severity {
 	case budget.Exhaustion:
 		p.Kind = string(health.Overloaded)

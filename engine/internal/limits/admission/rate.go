@@ -114,7 +114,7 @@ func (c *Controller) SetClientRates(set map[string]string) {
 		}
 		rule := func(limit Limit) rateRule {
 			return rateRule{rate, &Refusal{
-				Limit: limit, Severity: budget.Policy,
+				Limit: limit, Severity: budget.Policy, Setting: name,
 				Why: fmt.Sprintf("an operator has limited a client to %d requests per second", rate), Next: "Retry later, or remove the cluster setting " + family.Pattern(),
 			}}
 		}

@@ -48,6 +48,8 @@ type Refusal struct {
 	// Why and Next appear in the status, which anyone may read, so they name neither a client nor a key.
 	Why  string // a clause with the value of the limit
 	Next string // how to raise or avoid it
+	// Setting is the cluster setting that names the client, if one does. Next has only the pattern of its family.
+	Setting string
 
 	client   Client
 	recorded bool

@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 )
@@ -30,7 +31,8 @@ func withToken(ctx context.Context, secret string) context.Context {
 
 // RoundTrip implements http.RoundTripper.
 func (t *ownRequests) RoundTrip(req *http.Request) (*http.Response, error) {
-	req = req.Clone(relay.With(relay.InBackground(req.Context()), frontend.OwnHeader, "1"))
+	requester := frontend.OwnValue(contract.RequesterOf(req.Context()))
+	req = req.Clone(relay.With(relay.InBackground(req.Context()), frontend.OwnHeader, requester))
 	if secret, _ := req.Context().Value(tokenKey{}).(string); secret != "" {
 		req.Header.Set("X-Consul-Token", secret)
 	}

@@ -81,6 +81,7 @@ func (x *Explainer) Explain(ctx context.Context, in Inquiry) (api.DNSExplanation
 	if err := e.explain(ctx); err != nil {
 		return api.DNSExplanation{}, err
 	}
+	e.explainFromEvents(ctx)
 	for _, why := range []*api.Reason{e.failure, x.off} {
 		if why != nil {
 			e.omitAll(*why)

@@ -8,9 +8,12 @@ import (
 	"fmt"
 	"net"
 	"net/http"
+	"net/netip"
+	"net/url"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -35,6 +38,26 @@ const LineageHeader = "Holdfast-Lineage"
 
 // EnforcementHeader has the acl.Enforcement in the response to a node's own request. Older servers omit it.
 const EnforcementHeader = "Holdfast-Agent-Tokens"
+
+// OwnValue formats the value of OwnHeader, which names the client that has asked the node for a write. Older versions send
+// "1", and accept any value.
+func OwnValue(requester kv.Author) string {
+	if requester == (kv.Author{}) {
+		return "1"
+	}
+	return url.Values{"accessor": {requester.Accessor}, "address": {requester.Address.String()}}.Encode()
+}
+
+// parseOwnValue reverses OwnValue. An invalid field is absent.
+func parseOwnValue(text string) (requester kv.Author) {
+	const maxAccessor = 36
+	fields, _ := url.ParseQuery(text)
+	requester.Address, _ = netip.ParseAddr(fields.Get("address"))
+	if accessor := fields.Get("accessor"); len(accessor) <= maxAccessor {
+		requester.Accessor = accessor
+	}
+	return requester
+}
 
 // WriteNumber formats the value of WriteHeader.
 func WriteNumber(id kv.ID) string { return fmt.Sprintf("%x-%x-%x", id.Origin, id.Seq, id.Floor) }
@@ -67,6 +90,7 @@ func (f *Frontend) ServeRelayed(cfg wiring.Config, views *publisher.Publisher, l
 		origin := &httpapi.Origin{Node: peernet.Caller(r.Context()), Own: r.Header.Get(OwnHeader) != "", Write: parseWriteNumber(r.Header.Get(WriteHeader))}
 		if origin.Own {
 			w.Header().Set(EnforcementHeader, string(enforcement()))
+			r = r.WithContext(contract.WithRequester(r.Context(), parseOwnValue(r.Header.Get(OwnHeader))))
 		}
 		api.ServeHTTP(w, httpapi.From(relay.Accept(w, r), origin))
 	})

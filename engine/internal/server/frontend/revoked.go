@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -88,20 +87,18 @@ func (f *Frontend) httpsConfig() *tls.Config {
 
 // RevocationsProblem returns a notice that lists the revoked certificates, or nil.
 func (f *Frontend) RevocationsProblem() *api.Problem {
-	const listed = 10
-	all := f.Revoked()
+	var all []api.Subject
+	for _, name := range f.Revoked() {
+		all = append(all, api.Subject{Type: api.SubjectSetting, Name: name, Detail: name})
+	}
 	if len(all) == 0 {
 		return nil
 	}
-	why := strings.Join(all[:min(listed, len(all))], ", ")
-	if len(all) > listed {
-		why += fmt.Sprintf(" and %d more", len(all)-listed)
-	}
 	if f.opts.Security == nil {
-		return &api.Problem{Kind: string(health.Unenforced), What: "certificates are revoked, but the cluster does not use TLS", Why: why, Next: "Enable TLS"}
+		return health.About(api.Problem{Kind: string(health.Unenforced), What: "certificates are revoked, but the cluster does not use TLS", Next: "Enable TLS"}, all...)
 	}
-	return &api.Problem{
-		Kind: string(health.Revoked), What: "the servers refuse revoked certificates of client nodes", Why: why,
+	return health.About(api.Problem{
+		Kind: string(health.Revoked), What: "the servers refuse revoked certificates of client nodes",
 		Next: "Keep each revocation until its certificates have expired or the CA is rotated. Then remove it with holdfast tls revoke -undo",
-	}
+	}, all...)
 }

@@ -4,6 +4,7 @@
 package localstate
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -40,6 +41,9 @@ type change struct {
 func (a *Agent) noteLocked(ch *change, k key, service string, existed, exists bool) {
 	a.mu.clock++
 	a.markLocked(k, service, existed, exists)
+	if r := a.mu.pending[k]; r != nil {
+		r.author = cmp.Or(ch.by, &Caller{}).Author
+	}
 	a.unsavedLocked(service)
 	broadcast(&a.mu.changed)
 	ch.version, ch.entries, ch.files = a.mu.clock, append(ch.entries, k), append(ch.files, service)

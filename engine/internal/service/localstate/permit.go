@@ -6,6 +6,7 @@ package localstate
 import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // A Caller is the client that requests a change. A nil Caller has no token, and may change anything.
@@ -17,6 +18,8 @@ type Caller struct {
 	Claims *Claims
 	// Client is charged for what it registers.
 	Client budget.Client
+	// Author is recorded with a deregistration, unless the node restarts before the catalog has it.
+	Author kv.Author
 }
 
 func (c *Caller) client() budget.Client {

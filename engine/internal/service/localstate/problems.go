@@ -45,11 +45,10 @@ func (a *Agent) syncProblemLocked(leader bool) *api.Problem {
 	switch {
 	case len(failed) > 0:
 		first := slices.MinFunc(failed, key.compare)
-		return &api.Problem{
+		return health.About(api.Problem{
 			What: fmt.Sprintf("the catalog does not accept %d of this node's services and checks", len(failed)),
-			Why:  fmt.Sprintf("%v: %v", first, a.mu.pending[first].err),
 			Next: "Fix the cause, or deregister the entry. The node keeps retrying.",
-		}
+		}, a.subjectLocked(first, fmt.Sprintf("%v: %v", first, a.mu.pending[first].err)))
 	case failing && len(a.mu.services)+len(a.mu.checks) > 0:
 		return &api.Problem{
 			What: "this node cannot sync its services and checks to the catalog", Why: a.mu.failure.Error(),
@@ -92,12 +91,29 @@ func (a *Agent) delayProblemLocked() *api.Problem {
 	if longest == nil {
 		return nil
 	}
-	return &api.Problem{
+	k := checkKey(longest.def.CheckID)
+	why := fmt.Sprintf("%v waits, because its client has used its share of the node's file descriptors, memory or checks per second", k)
+	return health.About(api.Problem{
 		Kind: string(health.Overloaded),
 		What: fmt.Sprintf("%d of this node's health checks are delayed, so their status may be outdated", delayed),
-		Why:  fmt.Sprintf("%v waits, because its client has used its share of the node's file descriptors, memory or checks per second", checkKey(longest.def.CheckID)),
 		Next: "Deregister checks that hang, shorten their Timeout, or raise the node's limit of open files and limits.memory.",
+	}, a.subjectLocked(k, why))
+}
+
+// subjectLocked returns the service or the node that an entry belongs to.
+func (a *Agent) subjectLocked(k key, detail string) api.Subject {
+	owners := Owners{a}
+	service := k.id
+	if k.table == checkTable {
+		service = owners.ServiceOfCheck(k.id)
 	}
+	if r := a.mu.pending[k]; r != nil { // the node may no longer have the entry
+		service = cmp.Or(service, r.service)
+	}
+	if service == "" {
+		return api.Subject{Type: api.SubjectNode, Name: a.cfg.Node, Detail: detail}
+	}
+	return api.Subject{Type: api.SubjectService, Name: owners.ServiceName(service), Node: a.cfg.Node, Detail: detail}
 }
 
 // logged has the reasons of the problems that were logged last.

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -192,6 +194,7 @@ type write struct {
 	deregister api.CatalogDeregistration
 	versions   map[key]uint64
 	token      string
+	author     kv.Author
 	service    string // the ID of the service that the entries belong to, if any
 }
 
@@ -212,7 +215,7 @@ func (a *Agent) planLocked(retry bool, node *api.Node) (steps [][]write) {
 		}
 		r.unsent = false
 		w := write{versions: map[key]uint64{k: r.version}, deregister: api.CatalogDeregistration{Node: a.cfg.Node}, token: a.tokenLocked(k, r.service).secret}
-		w.service = r.service
+		w.service, w.author = r.service, r.author
 		entry := &api.CatalogRegistration{Node: a.cfg.Node, SkipNodeUpdate: true}
 		switch s, c := a.mu.services[k.id], a.mu.checks[k.id]; {
 		case k == nodeKey:
@@ -276,7 +279,7 @@ func (a *Agent) call(w *write) error {
 	ctx, cancel := context.WithTimeout(a.ctx, callTimeout)
 	defer cancel()
 	if w.register == nil {
-		return a.cfg.Catalog.Deregister(ctx, w.deregister, w.token)
+		return a.cfg.Catalog.Deregister(contract.WithRequester(ctx, w.author), w.deregister, w.token)
 	}
 	err := a.cfg.Catalog.Register(ctx, *w.register, w.token)
 	if err == nil || w.register.Service != nil || len(w.register.Checks) == 0 {

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"slices"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // A key identifies one of the node's entries in the catalog.
@@ -56,11 +58,12 @@ type syncState struct {
 
 // A record is an entry that has to be written to the catalog or, if the node no longer has it, removed.
 type record struct {
-	version uint64 // the clock at its last change
-	service string // the ID of the service that it is, or belongs to
-	unsent  bool   // the catalog cannot have it yet, so that its removal needs no write
-	moved   bool   // the catalog may have the check under another service
-	token   string // the token of the request that made the last change, if it is used instead of the entry's token
+	version uint64    // the clock at its last change
+	service string    // the ID of the service that it is, or belongs to
+	unsent  bool      // the catalog cannot have it yet, so that its removal needs no write
+	moved   bool      // the catalog may have the check under another service
+	token   string    // the token of the request that made the last change, if it is used instead of the entry's token
+	author  kv.Author // of the last change
 	// settled is the last version that the catalog has accepted or, if err is a Rejection, rejected. err is the result of
 	// the last attempt.
 	settled uint64

@@ -7,8 +7,6 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"slices"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
@@ -182,11 +180,11 @@ func (a *Agent) tokenProblemLocked() *api.Problem {
 	if len(denied) == 0 {
 		return nil
 	}
-	var reasons []string
+	var subjects []api.Subject
 	for k, d := range denied {
-		reasons = append(reasons, fmt.Sprintf("%v, with %s: %v", k, cmp.Or(d.token.source, "no token"), d.err))
+		subjects = append(subjects, a.subjectLocked(k, fmt.Sprintf("%v, with %s: %v", k, cmp.Or(d.token.source, "no token"), d.err)))
 	}
-	p := &api.Problem{Why: Summarize(reasons), Next: TokenRemedy}
+	p := health.About(api.Problem{Next: TokenRemedy}, subjects...)
 	switch { // without ACLs the audit finds nothing, so every denial comes from the servers and the first case applies
 	case refused || a.cfg.ACLs.Enforcement() == acl.Enforced:
 		p.Kind, p.What = string(health.Services), fmt.Sprintf("the servers refuse the tokens of %d of this node's services and checks", len(denied))
@@ -198,14 +196,4 @@ func (a *Agent) tokenProblemLocked() *api.Problem {
 		return nil
 	}
 	return p
-}
-
-// Summarize sorts the reasons of a problem, and joins the first few.
-func Summarize(reasons []string) string {
-	const shown = 5
-	slices.Sort(reasons)
-	if len(reasons) > shown {
-		reasons = append(reasons[:shown], fmt.Sprintf("and %d more", len(reasons)-shown))
-	}
-	return strings.Join(reasons, "; ")
 }

@@ -77,8 +77,8 @@ func (e EncodedAuthor) Decode() Author {
 // Authors lets records share their authors. The zero value is ready for use.
 type Authors struct{ known map[string]*Author }
 
-// MaxAuthors is how many authors are remembered.
-const MaxAuthors = 4096
+// maxAuthors is how many authors are remembered.
+const maxAuthors = 4096
 
 // Of returns an immutable author.
 func (a *Authors) Of(e EncodedAuthor) *Author {
@@ -88,7 +88,7 @@ func (a *Authors) Of(e EncodedAuthor) *Author {
 	if known := a.known[string(name)]; known != nil {
 		return known
 	}
-	if a.known == nil || len(a.known) >= MaxAuthors {
+	if a.known == nil || len(a.known) >= maxAuthors {
 		a.known = map[string]*Author{}
 	}
 	author := new(e.Decode())

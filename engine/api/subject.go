@@ -1,0 +1,32 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package api
+
+// SubjectType determines the permission that reading a Subject requires. Later versions may add types.
+type SubjectType string
+
+// The types of subject.
+const (
+	SubjectService SubjectType = "service" // read on the service and on its node
+	SubjectNode    SubjectType = "node"    // read on the node
+	SubjectSetting SubjectType = "setting" // operator read, and read on the key prefix in its name, if it has one
+)
+
+// A Subject is something that a Problem is about.
+type Subject struct {
+	Type SubjectType `json:"type"`
+	// Name is empty for a service that its node no longer has.
+	Name string `json:"name"`
+	// Node is the node of a service.
+	Node string `json:"node,omitempty"`
+	// Detail is the part of the problem's Why that is about this subject, if any.
+	Detail string `json:"detail,omitempty"`
+}
+
+// Subjects are those of one Problem. In a response, the problem's texts name only the subjects in List.
+type Subjects struct {
+	// List has the first few that the token may read, and Withheld counts those that it may not.
+	List     []Subject `json:"list,omitempty"`
+	Withheld int       `json:"withheld,omitempty"`
+}

@@ -1,0 +1,66 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package authz
+
+import (
+	"context"
+	"sync"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
+)
+
+// subjectTimeout is how long a status waits for the check of its token. It must respond during an outage.
+const subjectTimeout = 500 * time.Millisecond
+
+// mayReadSubject decides for findings, events and settings alike.
+func mayReadSubject(id *acl.Identity, s api.Subject) bool {
+	switch s.Type {
+	case api.SubjectNode:
+		return id.May(acl.Node, s.Name, acl.Read)
+	case api.SubjectService:
+		mayRead := id.May
+		if s.Name == "" { // it could be any
+			mayRead = id.MayAll
+		}
+		return mayRead(acl.Service, s.Name, acl.Read) && id.May(acl.Node, s.Node, acl.Read)
+	case api.SubjectSetting:
+		return id.May(acl.Operator, "", acl.Read) && mayReadNameOf(id, s.Name)
+	}
+	return false
+}
+
+// mayReadNameOf reports whether an identity may learn the key prefix in the name of a setting. Whoever manages the settings
+// must see all of them.
+func mayReadNameOf(id *acl.Identity, setting string) bool {
+	family, prefix := settings.FamilyOf(setting)
+	return family == nil || !family.OfKeys || id.May(acl.Key, prefix, acl.Read) || id.May(acl.Operator, "", acl.Write)
+}
+
+// ReadableProblems returns problems that name only what the caller may read. A token that is unknown, or that cannot be
+// checked now, may read nothing.
+func (g *Guard) ReadableProblems(ctx context.Context, problems []api.Problem) []api.Problem {
+	reader := sync.OnceValues(func() (*acl.Identity, error) { return g.statusReader(ctx) })
+	return health.Readable(problems, func(s api.Subject) bool {
+		id, err := reader()
+		return err == nil && mayReadSubject(id, s) && !g.hasSecret(s.Name) && !g.hasSecret(s.Detail)
+	})
+}
+
+func (g *Guard) statusReader(ctx context.Context) (*acl.Identity, error) {
+	if g.Setup.IsOwner(secretIn(ctx)) {
+		return acl.Manager(acl.OwnerName), nil
+	}
+	ctx, cancel := context.WithTimeout(ctx, subjectTimeout)
+	defer cancel()
+	if err := g.checksTokens(ctx); err != nil {
+		return nil, err
+	}
+	return g.Identity(ctx)
+}
+
+func (g *Guard) hasSecret(text string) bool { return acl.HideSecrets(text, g.Access.Accessor) != text }

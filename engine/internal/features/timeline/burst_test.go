@@ -1,0 +1,105 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package timeline
+
+import (
+	"fmt"
+	"math"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// remove creates keys, deletes them in one transaction of a token, and returns its index.
+func (s *server) remove(token string, keys ...string) uint64 {
+	var ops []kv.TxnOp
+	for _, key := range keys {
+		s.apply(kv.Command{Op: kv.OpPut, Key: key})
+		ops = append(ops, kv.TxnOp{Verb: kv.VerbDelete, Key: key})
+	}
+	return s.apply(kv.Command{Op: kv.OpTxn, Value: kv.AppendTxn(nil, ops), Author: kv.Author{Accessor: token, Node: "a"}}).Index
+}
+
+func (s *server) auditLog() *strings.Builder {
+	out := new(strings.Builder)
+	s.cfg.Audit = hclog.New(&hclog.LoggerOptions{Output: out})
+	return out
+}
+
+func TestBurstIsOneEventAndOneAuditLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, "", nil)
+		log := s.auditLog()
+		s.apply(kv.SetHistory(kv.HistoryPolicy{MaxBytes: 1 << 20, Room: math.MaxInt64}, time.Now(), time.Time{}))
+		change := api.ChangeAt(s.remove("loop", "app/db/first"))
+		for i := range 29 {
+			time.Sleep(time.Second) // virtual time
+			change.Last = s.remove("loop", fmt.Sprint("app/dns/", i))
+			s.remove(fmt.Sprint("other-", i), "jobs/done")
+			s.drain()
+		}
+		time.Sleep(2 * burstGap)
+		s.drain()
+		transaction := api.ChangeAt(s.remove("loop", "tmp/a", "tmp/b/c"))
+		s.want(api.TimelineDeletion, `a burst of 30 requests deleted 30 keys under "app/"`, `a transaction deleted 2 keys under "tmp/"`)
+		if got := s.read(api.TimelineDeletion).Events; got[0].Change != change || got[1].Change != transaction {
+			t.Errorf("got %+v, want the changes %v and %v", got, change, transaction)
+		}
+		if text := log.String(); strings.Count(text, "by=loop") != 2 || !strings.Contains(text, "change="+change.String()) {
+			t.Errorf("the audit log is:\n%s", text)
+		}
+	})
+}
+
+func TestServersAgreeOnAnEndlessBurst(t *testing.T) {
+	whole, restarted := newServer(t, "", nil), newServer(t, "", nil)
+	start := epoch.Truncate(burstPeriod)
+	for i := range 900 {
+		for _, s := range []*server{whole, restarted} {
+			s.clock = func() time.Time { return start.Add(time.Duration(i) * time.Second) }
+			s.remove("queue", "k")
+		}
+		if i == 100 {
+			restarted.inbox.mu.bursts = bursts{}
+		}
+	}
+	restarted.drain()
+	whole.mergeLocked(restarted.mu.set.since(0))
+	whole.want(api.TimelineDeletion, "a burst of 600 requests deleted 600 keys", "a burst of 300 requests deleted 300 keys")
+	if change := whole.read(api.TimelineDeletion).Events[0].Change; !change.IsZero() {
+		t.Errorf("the undo of %v is offered without a history", change)
+	}
+}
+
+func TestRoutineDeletionsDisplaceOnlyTheirOwn(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, "", nil)
+		s.remove("mistake", "app/a", "app/b")
+		for i := range limitOf(api.TimelineDeletion).total {
+			time.Sleep(time.Minute) // virtual time
+			s.remove("cron", fmt.Sprint(i, "/a"), fmt.Sprint(i, "/b"))
+			s.drain()
+		}
+		if first := s.read(api.TimelineDeletion).Events[0]; first.Subject != "app/" {
+			t.Errorf("the first event is %+v", first)
+		}
+	})
+}
+
+func TestReplayIsNotAudited(t *testing.T) {
+	s := newServer(t, "", nil)
+	log := s.auditLog()
+	s.clock = func() time.Time { return s.created.Add(-time.Second) }
+	s.remove("job", "a", "b")
+	s.want(api.TimelineDeletion, "a transaction deleted 2 keys")
+	if log.Len() > 0 {
+		t.Errorf("the audit log is:\n%s", log)
+	}
+}

@@ -1,0 +1,80 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package kv
+
+import (
+	"bytes"
+	"fmt"
+	"net/netip"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/undo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
+)
+
+var deployer = Author{Accessor: "0b1c2d3e-0000-4000-8000-00000000000f", Node: "web", Description: "nightly-deploy", Address: netip.MustParseAddr("192.0.2.7")}
+
+// by gives a command its author as a server does.
+func (r *recording) by(a Author, c Command) Command {
+	c.Author = r.AuthorFor(c.Op, func() Author { return a })
+	return c
+}
+
+func (r *recording) describeToken(a Author) {
+	token := Object{Name: tokenPrefix + a.Accessor, JSON: fmt.Appendf(nil, `{"Description": %q}`, a.Description)}
+	r.do(Command{Op: OpObjects, Value: AppendTxn(nil, []TxnOp{ACL.Set(&token)})})
+}
+
+func TestAuthorOutlivesItsToken(t *testing.T) {
+	r, write := newRecording(t, 1<<20), Command{Op: OpPut, Key: "k"}
+	r.describeToken(deployer)
+	if notices := r.Notices(); len(notices) > 0 {
+		t.Errorf("older servers lack the notices %+v", notices)
+	}
+	before := r.by(deployer, write)
+	r.do(before, Command{Op: OpLevel, Index: authorLevel})
+	after := r.by(deployer, write)
+	if grown := after.Size() - before.Size(); grown != 6 {
+		t.Errorf("a write has grown by %d bytes", grown)
+	}
+	r.do(after, after)
+	renamed := deployer
+	renamed.Description = "renamed"
+	r.describeToken(renamed)
+	foreign := Author{Accessor: "of another partition", Description: strings.Repeat("€", 50), Address: netip.MustParseAddr("2001:db8::1")}
+	r.do(after, r.by(foreign, write))
+	r.do(r.by(renamed, Command{Op: OpObjects, Value: AppendTxn(nil, []TxnOp{ACL.Delete(tokenPrefix + deployer.Accessor)})}))
+	if got := *r.Notices()[0].Author; got != renamed {
+		t.Errorf("the token was deleted by %+v", got)
+	}
+
+	var decoder undo.Decoder
+	copies := 0
+	r.state.Load().history.Encode(func(part []byte) bool {
+		copies += bytes.Count(part, []byte(deployer.Description))
+		reader := wire.Reader{Rest: part}
+		decoder.Read(&reader)
+		return !reader.Failed
+	})
+	if copies != 1 {
+		t.Errorf("a snapshot has the description %d times", copies)
+	}
+	var got []Author
+	for _, record := range decoder.Log().After(KeySpan{Key: "k"}, 0, func() bool { return true }) {
+		got = append(got, *record.Author)
+	}
+	foreign.Description = strings.Repeat("€", 33)
+	if want := []Author{{Accessor: deployer.Accessor, Node: "web"}, deployer, deployer, renamed, foreign}; !slices.Equal(got, want) {
+		t.Errorf("got %+v, want %+v", got, want)
+	}
+}
+
+func BenchmarkApplyWithCompleteAuthor(b *testing.B) {
+	r := newRecording(b, 256<<20)
+	r.do(Command{Op: OpLevel, Index: authorLevel})
+	r.describeToken(deployer)
+	benchmarkApply(b, r.StateMachine, r.by(deployer, Command{Op: OpPut}).Author)
+}
