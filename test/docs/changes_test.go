@@ -122,7 +122,7 @@ func changeBackend(o *operator) {
 	const boltdb = `raft_logstore = { backend = "boltdb" }`
 	uses := func(backend string, nodes ...string) {
 		for _, node := range nodes {
-			o.ops.until(prints(o.quoted("holdfast status"), "^"+node+" .* "+backend+" "))
+			o.ops.until(prints(o.quoted("holdfast status -verbose"), "^"+node+" .* "+backend+" "))
 		}
 	}
 	o.create(threeServers)

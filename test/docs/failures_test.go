@@ -47,7 +47,7 @@ func findLoad(o *operator) {
 	o.create(threeServers)
 	accessor := o.ops.run("holdfast acl token read -self -json -token-file app.token | jq -r .AccessorID")
 	const load = "holdfast kv put -token-file app.token app/load 1; "
-	o.ops.until(load + prints(o.quoted("holdfast status")+" -top=20", accessor))
+	o.ops.until(load + prints(o.quoted("holdfast status -verbose")+" -top=20", accessor))
 	capture(o.t, o.ops.run(o.quoted("holdfast acl token list")), accessor)
 }
 

@@ -50,7 +50,7 @@ var bulk = []activity{
 	{"cached responses", 1, 1, (*world).shrinkCaches},
 	{"events", 512, 1, (*world).fireEvent},
 	{"timeline of locks and deletions", 1000, batch, (*world).deleteLocks},
-	{"timeline of checks", 1000, batch, (*world).failChecks},
+	{"timeline of checks and services", 1000, batch, (*world).failChecks},
 	{"sessions", 100, 1, (*world).holdLocks},
 	{"expiring tokens", 100, 1, func(w *world) { w.put(w.client+"/v1/acl/token", fmt.Sprintf(`{"ExpirationTTL": %q}`, longestTTL)) }},
 }
@@ -201,7 +201,7 @@ func (w *world) deleteLocks() {
 	w.put(w.server+"/v1/session/destroy/"+session.ID, "")
 }
 
-// failChecks registers a node whose checks are critical, and deregisters it.
+// failChecks registers a node with services and critical checks, and deregisters it.
 func (w *world) failChecks() {
 	name := w.name("external")
 	writes := []string{fmt.Sprintf(`{"Node": {"Verb": "set", "Node": {"Node": %q, "Address": "192.0.2.1"}}}`, name)}
@@ -210,6 +210,11 @@ func (w *world) failChecks() {
 		writes = append(writes, fmt.Sprintf(`{"Check": {"Verb": "set", "Check": %s}}`, check))
 	}
 	w.transact(writes)
+	var services []string
+	for range batch {
+		services = append(services, fmt.Sprintf(`{"Service": {"Verb": "set", "Node": %q, "Service": {"ID": %[2]q, "Service": %[2]q}}}`, name, w.name("service")))
+	}
+	w.transact(services)
 	w.put(w.server+"/v1/catalog/deregister", fmt.Sprintf(`{"Node": %q}`, name))
 }
 
