@@ -71,6 +71,8 @@ type KVRevision struct {
 	// Accessor identifies the token, and is empty without ACLs. Node is the node that the client called. Both are empty for what the
 	// cluster does on its own, such as the expiry of a session.
 	Accessor, Node string
+	// Description is the start of the token's description at that time, and Address is the client's. They need format level 16.
+	Description, Address string `json:",omitempty"`
 	// Before and After are set only in the history of one key. They are nil if the key did not exist, or if the history no longer has
 	// that version.
 	Before, After *KVVersion `json:",omitempty"`

@@ -192,9 +192,11 @@ func (p revisionPosition) follows(o revisionPosition) bool {
 }
 
 func revisionOf(r *kv.Revision) api.KVRevision {
+	address, _ := r.Author.Address.MarshalText() // it cannot fail, and is empty without an address
 	return api.KVRevision{
 		Key: r.Keys.Key, Action: actionNames[r.Action], Removed: r.Removed, Time: r.Time, UndoAt: r.Time.Add(-time.Microsecond), Index: r.Index,
 		Accessor: r.Author.Accessor, Node: r.Author.Node, Before: versionOf(r.Before), After: versionOf(r.After),
+		Description: r.Author.Description, Address: string(address),
 	}
 }
 
