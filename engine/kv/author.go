@@ -19,8 +19,8 @@ const (
 	authorLevel = formatlevel.V16
 	// maxDescription is how many bytes of a token's description an author has. Replicas must agree on it.
 	maxDescription = 100
-	// maxRetained limits the size of the tokens whose descriptions are cached.
-	maxRetained = 4 << 20
+	// maxCachedTokenBytes limits the size of the tokens whose descriptions are cached.
+	maxCachedTokenBytes = 4 << 20
 )
 
 // AuthorFor returns the Author for a command of this partition. It calls sender only if the history or a notice can use the result.
@@ -80,7 +80,7 @@ func (a *authors) describe(token *row) []byte {
 	if known || token == nil {
 		return description
 	}
-	if a.descriptions == nil || a.retained > maxRetained {
+	if a.descriptions == nil || a.retained > maxCachedTokenBytes {
 		a.descriptions, a.retained = map[*row][]byte{}, 0
 	}
 	a.retained += len(token.value)
