@@ -104,7 +104,7 @@ func TestTokensOfDefinitions(t *testing.T) {
 			c.awaitResponse(at, "/_status/stores"+asRoot, `service \"vault\", with acl.tokens.config_file_service_registration: Permission denied`)
 			c.awaitResponse(at, "/_status/stores"+asRoot, `service \"payments\", with the token of its definition: ACL not found`)
 		}
-		c.awaitResponse(a, "/_status/cluster", `service \"vault\" on n: Permission denied`)
+		c.awaitResponse(a, "/_status/cluster"+asRoot, `service \"vault\" on n: Permission denied`)
 		c.awaitResponse(a, "/v1/health/node/n"+asRoot, `"disk"`)
 		c.awaitResponse(a, "/v1/catalog/node/n"+asRoot, `"rack"`)
 		c.awaitInstances("vault")
