@@ -18,6 +18,9 @@ type Author struct {
 	Address     netip.Addr
 }
 
+// Equal is ==. With it, go-cmp can compare commands despite the unexported fields of an address.
+func (a Author) Equal(o Author) bool { return a == o }
+
 // extended reports whether the author has a field of level 16.
 func (a *Author) extended() bool { return a.Description != "" || a.Address.IsValid() }
 
