@@ -47,6 +47,7 @@ const (
 	KVRestoreSet     KVAction = "restore-set" // by Client.RestoreKeys
 	KVRestoreDelete  KVAction = "restore-delete"
 	KVSnapshot       KVAction = "snapshot-restore" // all keys were replaced
+	KVRestoreMany    KVAction = "restore"          // a restore or an undo under a prefix that was too large for the history
 )
 
 // A KVVersion is a key as it was at some time.
@@ -60,7 +61,7 @@ type KVVersion struct {
 
 // A KVRevision is one change in the history.
 type KVRevision struct {
-	// Key is a prefix for KVDeleteTree and KVSnapshot. Removed is then how many of the requested keys existed, or -1 if they were too
+	// Key is a prefix for KVDeleteTree, KVSnapshot and KVRestoreMany. Removed is then how many of the requested keys existed, or -1 if they were too
 	// large to keep.
 	Key     string
 	Action  KVAction
@@ -76,6 +77,8 @@ type KVRevision struct {
 	// Before and After are set only in the history of one key. They are nil if the key did not exist, or if the history no longer has
 	// that version.
 	Before, After *KVVersion `json:",omitempty"`
+	// Lines is their unified diff, if the request has ?lines.
+	Lines string `json:",omitempty"`
 }
 
 // KVHistory is one page of changes.
@@ -89,6 +92,10 @@ type KVHistory struct {
 	Gaps []string `json:",omitempty"`
 	// Next is the Page.After of the following page, or empty.
 	Next string `json:",omitempty"`
+	// CanUndo means that the partition has the format level for Client.Undo.
+	CanUndo bool `json:",omitempty"`
+	// LatestDeletion is set on request, unless there is none or its keys exist again. It spans a whole transaction or loop.
+	LatestDeletion *KVUndo `json:",omitempty"`
 }
 
 // KVKeys selects one key, or all keys with a prefix.
@@ -124,6 +131,8 @@ type KVHistoryQuery struct {
 	Deletions bool
 	// Stale lets a server respond from its own state, also without a leader.
 	Stale bool
+	// LatestDeletion requests that field of the response.
+	LatestDeletion bool
 }
 
 // KVHistory returns recorded changes. It requires operator read permission, and write permission on the keys.
@@ -131,6 +140,9 @@ func (c *Client) KVHistory(ctx context.Context, o KVHistoryQuery) (history KVHis
 	q := o.query(o.Page)
 	if o.Deletions {
 		q.Set("deletions", "")
+	}
+	if o.LatestDeletion {
+		q.Set("latest-deletion", "")
 	}
 	if o.Stale {
 		q.Set("stale", "")
@@ -174,11 +186,13 @@ type KVRestorePoint struct {
 	Ago time.Duration
 	// Except has the prefixes of the keys that stay as they are.
 	Except []string
+	// ExceptKeys has single keys that stay as they are. It needs format level 16.
+	ExceptKeys []string
 }
 
 func (p *KVRestorePoint) query(page Page) url.Values {
 	q := p.KVKeys.query(page)
-	q["except"] = p.Except
+	q["except"], q["except-key"] = p.Except, p.ExceptKeys
 	q.Set("at", p.Ago.String())
 	if !p.At.IsZero() {
 		q.Set("at", p.At.UTC().Format(time.RFC3339Nano))
@@ -206,6 +220,8 @@ func (c *Client) GetAt(ctx context.Context, p KVRestorePoint) (past KVPast, err 
 type KVDifference struct {
 	Key               string
 	Current, Restored *KVVersion
+	// Lines is their unified diff, if the request has ?lines.
+	Lines string `json:",omitempty"`
 }
 
 // KVCounts are the numbers of keys that a restore creates, changes and deletes.
@@ -214,14 +230,14 @@ type KVCounts struct{ Created, Changed, Deleted int }
 // Total returns the number of all affected keys.
 func (c KVCounts) Total() int { return c.Created + c.Changed + c.Deleted }
 
-// A KVDiff is what a restore would do. Only Differences is limited to a page.
+// A KVDiff is what a restore or an undo would do. Only Differences is limited to a page.
 type KVDiff struct {
 	// At is the time of the restore point, and Index the state with which it was compared.
 	At    time.Time
 	Index uint64
 	KVCounts
 	// Locked counts the affected keys that a session holds, which prevent the restore. WereLocked counts those that a session held
-	// at the restore point, and that return without their lock.
+	// at the restore point, and that return without their lock. From format level 16, those are skipped instead.
 	Locked, WereLocked int
 	// Differences are ordered by key. Next is the Page.After of the following page, or empty.
 	Differences []KVDifference
@@ -230,6 +246,8 @@ type KVDiff struct {
 	LaterLosses []KVDifference `json:",omitempty"`
 	// Final means that the history has no room for what the restore replaces. A restore near that limit can turn out to be final too.
 	Final bool `json:",omitempty"`
+	// Omitted is set in the first page, except by servers of 0.4.0.
+	Omitted *KVOmitted `json:",omitempty"`
 }
 
 // Add counts a difference, without appending it.
@@ -254,10 +272,13 @@ func (d *KVDiff) Add(one KVDifference) {
 // further pages and for RestoreKeys, use the At and the Index of the first page. It requires the permissions of KVHistory.
 func (c *Client) DiffKeys(ctx context.Context, p KVRestorePoint, page Page) (diff KVDiff, err error) {
 	err = c.callHistory(ctx, request{method: http.MethodGet, path: kvRestorePath + p.Key, query: p.query(page)}, &diff)
+	if err == nil && len(p.ExceptKeys) > 0 && page.After == "" && diff.Omitted == nil {
+		return KVDiff{}, errors.New("the server cannot omit single keys: upgrade the cluster")
+	}
 	return diff, err
 }
 
-// KVRestored is the result of a restore.
+// KVRestored is the result of a restore or an undo.
 type KVRestored struct {
 	KVCounts
 	Index uint64
@@ -265,6 +286,9 @@ type KVRestored struct {
 	UndoAt time.Time
 	// Final means that the history lacks some of what the restore has replaced.
 	Final bool `json:",omitempty"`
+	// Change names it for an undo. It is zero if no key was changed. Both fields need format level 16.
+	Change  ChangeID   `json:",omitzero"`
+	Omitted *KVOmitted `json:",omitempty"`
 }
 
 // RestoreKeys atomically returns keys to a restore point, whose At must be set. index is that of the diff. It changes nothing and

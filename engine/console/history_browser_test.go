@@ -5,12 +5,13 @@ package console_test
 
 import (
 	"net/url"
+	"strings"
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// TestBrowserHistory finds a deletion, undoes it, and undoes that, with markup in names and values.
+// TestBrowserHistory goes from the event of a deletion to its undo, and then tries a restore to a time, with markup in names and values.
 //
 //holdfast:suite browser
 func TestBrowserHistory(t *testing.T) {
@@ -23,7 +24,9 @@ func TestBrowserHistory(t *testing.T) {
 	s.call("PUT", path, "same\nfirst "+markup)
 	s.call("PUT", path, "same\nsecond "+markup)
 	s.call("PUT", "/v1/kv/app/other", "\xff")
+	s.call("PUT", "/v1/kv/app/rewritten", "old")
 	s.call("DELETE", "/v1/kv/app/?recurse", "")
+	s.call("PUT", "/v1/kv/app/rewritten", "since")
 
 	look := looks[3] // a dark phone
 	p := open(t, ctx, s.client+"/ui", look.width, look.height, look.scheme)
@@ -38,22 +41,37 @@ func TestBrowserHistory(t *testing.T) {
 	p.logIn()
 	p.press("Keys")
 	p.press("History")
-	p.shows("2 keys")
+	p.shows("3 keys")
 	p.shows("through web-1")
 	inspect("prefix")
 
-	p.press("Undo this deletion")
+	p.press("Undo the latest deletion")
+	p.shows("2 to create")
+
+	p.press("Timeline")
+	p.shows(`A recursive deletion of "app/"`)
+	// One script finds and follows the link, because a refresh can move the rows between two steps.
+	p.until(`[...document.links].filter(a => a.textContent.startsWith("Undo change")).slice(0, 1).map(a => a.click()).length === 1`)
+	p.shows("It was written since.")
 	p.shows("2 to create, 0 to change, 0 to delete")
 	p.shows("+ second " + markup)
 	inspect("diff")
 	p.press("Restore 2 keys")
-	p.shows("Restored 2 keys")
+	p.shows("Restored 2 keys, and skipped 1")
 	if got := s.call("GET", path+"?raw&literal", ""); got != "same\nsecond "+markup {
 		t.Errorf("the restored value is %q", got)
 	}
 
-	p.press("Undo this restore")
+	p.press("Undo this undo")
 	p.shows("0 to create, 0 to change, 2 to delete")
+	p.press("History")
+	p.shows("3 keys")
+	before := eval[string](p, `[...document.querySelectorAll("tbody time")][2].textContent`) // the write before the undo's two
+	compare := func(typed string) {
+		p.until(`[...document.querySelectorAll("form.toolbar input")].map(i => { i.value = ` + quote(typed) + `; i.form.requestSubmit(); }).length === 1`)
+	}
+	compare(strings.NewReplacer("T", " ", "Z", " UTC").Replace(before))
+	p.shows("discard all later writes: 0 to create, 0 to change, 2 to delete")
 	s.call("PUT", "/v1/kv/app/other", "newer")
 	p.press("Restore 2 keys")
 	p.shows(`"app/other" has changed since the diff`)
@@ -61,7 +79,7 @@ func TestBrowserHistory(t *testing.T) {
 	p.press("History")
 	p.press("app/../" + markup + "?#%")
 	p.shows("- first " + markup)
-	p.shows("1 unchanged line")
+	p.shows("@@ -1,2 +1,2 @@")
 	inspect("key")
 	if got := s.call("GET", "/v1/kv/app/other?raw", ""); got != "newer" {
 		t.Errorf("the newer value has become %q", got)

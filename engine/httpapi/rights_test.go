@@ -173,6 +173,8 @@ func TestRights(t *testing.T) {
 		{"PUT /v1/kv/app/k?cas=0", "x", "wm", ""}, {"DELETE /v1/kv/app/k", "", "wm", ""}, {"DELETE /v1/kv/?recurse", "", "wm", ""},
 		{"GET /v1/kv-history/app/k", "", "wm", ""}, {"DELETE /v1/kv-history/app/k", "", "wm", ""},
 		{"GET /v1/kv-restore/app/?recurse&at=0s", "", "wm", ""}, {"PUT /v1/kv-restore/app/?recurse&at=2000-01-01T00:00:00Z&cas=1", "", "wm", ""},
+		{"GET /v1/kv-undo/?change=99999", "", "rwm", ""}, {"PUT /v1/kv-undo/?change=99999", "", "rwm", ""}, {"GET /v1/kv-undo/app/?forecast", "", "wm", ""},
+		{"PUT /v1/kv-edit/app/k?at=2000-01-01T00:00:00Z", `{"Edits": [{"Key": "app/k"}]}`, "wm", ""},
 		{"PUT /v1/txn", `[{"KV":{"Verb":"get","Key":"app/k"}}]`, "rwm", `"Results":[`}, {"PUT /v1/txn", `[{"KV":{"Verb":"get-tree","Key":""}}]`, "rwm", "app/k"},
 		{"PUT /v1/txn", `[{"KV":{"Verb":"set","Key":"new","Value":"eA=="}}]`, "wm", `"Results":[`}, {"PUT /v1/txn", `[{"Node":{"Verb":"delete","Node":{"Node":"db1"}}}]`, "wm", `"Results":[`},
 

@@ -83,7 +83,7 @@ func tableOfRecord(kind recordKind, body []byte) string {
 		return "settings"
 	case recordOrigin:
 		return "request_results"
-	case recordLoad, recordLoaded, recordLoadRow:
+	case recordLoad, recordLoaded, recordLoadRow, recordStage, recordStaged:
 		return "pending_restore"
 	case recordTable, recordRow:
 		return tableDefs[body[0]].name

@@ -77,6 +77,8 @@ const (
 	ActionRestoreDelete  = undo.RestoreDelete
 	ActionDeleteTree     = undo.DeleteTree
 	ActionSwitch         = undo.Switch
+	// ActionRestoreMany is a restore or an undo under a prefix that was too large for the history.
+	ActionRestoreMany = undo.RestoreMany
 )
 
 // A Version is a key as it was at some time. Its memory is shared with the state, and must not be modified.

@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
-// OpRestoreKeys has no values: each replica takes them from its history, so a restore of any size is one small command. Its
+// OpRestoreKeys is for partitions below level 16, which lack OpRevert. Each replica takes the values from its history. Its
 // value, and the message of its result if it succeeds, are:
 //
 //	uv time │ uv n │ str omitted prefix …
@@ -132,6 +132,10 @@ func (h History) Differences(p RestorePoint, pace Pace) (all []Difference, ok bo
 	if !h.Enabled() || len(h.v.history.Gaps(q)) > 0 {
 		return nil, false
 	}
+	return h.differences(q, pace), true
+}
+
+func (h History) differences(q undo.Query, pace Pace) (all []Difference) {
 	for _, past := range h.v.history.Undo(q, &h.v.tree, pace) {
 		if !pace() {
 			break
@@ -144,11 +148,14 @@ func (h History) Differences(p RestorePoint, pace Pace) (all []Difference, ok bo
 			all = append(all, Difference{Key: past.Key, Current: new(h.v.version(it)), Past: was})
 		}
 	}
-	return all, true
+	return all
 }
 
 // TooLargeToUndo reports whether the history certainly has no room for what a restore of its Differences replaces.
 func (h History) TooLargeToUndo(all []Difference) bool {
+	if h.Enabled() && h.Level() >= revertLevel && len(firstPart(all)) < len(all) {
+		return h.batchTooLarge(all)
+	}
 	var writes, deletions, growth int64
 	for i := range all {
 		d := &all[i]
@@ -186,11 +193,9 @@ func (t *txn) restoreKeys(f *frame, res *Result) {
 		res.OK, res.Code = false, CodeNoHistory
 		return
 	}
-	for i := range all {
-		if code := t.obstacle(&all[i], f.index); code != CodeOK {
-			res.OK, res.Code, res.Message = false, code, all[i].Key
-			return
-		}
+	if code, key := (History{&t.state}).Obstacle(all, f.index, Unpaced); code != CodeOK {
+		res.OK, res.Code, res.Message = false, code, key
+		return
 	}
 	var created, changed, deleted uint64
 	for _, d := range all {

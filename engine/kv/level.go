@@ -34,6 +34,9 @@ const (
 	// historyLevel is the level from which a partition can have a history of its keys.
 	historyLevel = formatlevel.V14
 
+	// revertLevel is the level from which restores of keys are planned outside the state machine.
+	revertLevel = formatlevel.V16
+
 	// Level7 is format level 7.
 	Level7 = formatlevel.V7
 	// Level8 is format level 8.

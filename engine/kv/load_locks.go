@@ -85,6 +85,15 @@ func (t *txn) takeLockIndex(key []byte) uint64 {
 	return (&wire.Reader{Rest: r.value}).Uvarint()
 }
 
+// keptLockIndex is like takeLockIndex, but changes nothing.
+func (v *state) keptLockIndex(key []byte) uint64 {
+	r := v.tables[tableLockIndexes].get(key)
+	if r == nil {
+		return 0
+	}
+	return (&wire.Reader{Rest: r.value}).Uvarint()
+}
+
 // LockedKey returns the key whose lock is a row from ExportedReader, or the empty string for any other row.
 func LockedKey(row *Entry) string {
 	t, name, _, err := readRow(&wire.Reader{Rest: row.Value})

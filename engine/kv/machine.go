@@ -29,6 +29,8 @@ type state struct {
 	load *load
 	// loaded is the index of the latest OpSwitch. It is the index of keys that store 0.
 	loaded uint64
+	// stage holds the edits of a large revert in progress, or is nil.
+	stage *stage
 	// history is nil while it is disabled.
 	history *undo.Log
 	// tables holds all state other than keys, by tableID. held is derived from the lock table (lock.go).
@@ -157,13 +159,20 @@ func (m *StateMachine) applyOnce(t *txn, f *frame, res *Result) {
 		}
 	}
 	noticed := len(t.notices)
-	t.apply(f, res)
+	if t.stage == nil {
+		t.apply(f, res)
+	} else {
+		t.applyBesideStage(f, res)
+	}
 	m.buried.bury(t)
 	recorded := t.recorded
 	if t.history != nil {
 		m.addToHistory(t, f)
 	}
 	m.completeNotices(t, f, noticed, recorded)
+	if f.op == OpRevert && res.OK {
+		t.reportReverted(res)
+	}
 	if o != nil {
 		o.remember(f.id.Seq, *res)
 	}
@@ -186,6 +195,7 @@ type txn struct {
 
 	now         uint64         // the time of the entry in microseconds, or 0
 	recorded    []*undo.Record // by the current command, for StateMachine.addToHistory
+	reverted    *Reverted      // by the current command, for reportReverted
 	ownsHistory bool           // state.history is the transaction's own copy
 
 	catalogAt      uint64 // the catalog index that the current command's changes get

@@ -154,6 +154,13 @@ func (rs *restorer) record(kind recordKind, r wire.Reader) error {
 		rs.state.stone.evicted.add(prefix, r.Uvarint())
 	case recordHistory:
 		rs.history.Read(&r)
+	case recordStage:
+		rs.state.stage = readStage(&r, &rs.state)
+	case recordStaged:
+		if rs.state.stage == nil {
+			return fmt.Errorf("%w: record %d is a staged edit without a stage", ErrCorrupt, rs.records)
+		}
+		rs.state.stage.add(&rs.state, readEdit(&r))
 	case recordLoad:
 		rs.state.load = &load{name: string(r.Bytes()), lastActive: r.Uvarint(), sum: r.Uint32()}
 	case recordLoaded:

@@ -24,7 +24,7 @@ const (
 	// CodeExpired means that a retry arrived after its result was dropped. The retry is not applied, and the outcome of
 	// the first attempt is unknown.
 	CodeExpired ResultCode = 3
-	// CodeNoLoad means that a load is not in progress, or does not match the command.
+	// CodeNoLoad means that a load or a stage is not in progress, or does not match the command.
 	CodeNoLoad ResultCode = 4
 	// CodeNoSession means that the session of a lock does not exist.
 	CodeNoSession ResultCode = 5

@@ -101,6 +101,11 @@ const (
 	// OpRestoreKeys returns the key or prefix Key to the time in Value, unless an affected key has changed after Index
 	// (history_restore.go).
 	OpRestoreKeys Op = 23
+	// OpStage adds the edits in Value to the stage named Key (stage.go). Flags is the number of edits sent before.
+	OpStage Op = 24
+	// OpRevert atomically applies the edits in Value, or those of the stage named Key, to the keys that have not changed after
+	// Index (revert.go).
+	OpRevert Op = 25
 )
 
 // opDefs declares every operation. Replicas of different versions must agree on the level and the effect of each, so
@@ -134,6 +139,9 @@ var opDefs = [...]opDef{
 	OpHistory:     {name: "history", level: historyLevel, index: indexUnmanaged, apply: (*txn).setHistory, checkValue: checkHistoryPolicy, addsData: never},
 	OpPurge:       {name: "purge", level: historyLevel, apply: (*txn).purge, addsData: never},
 	OpRestoreKeys: {name: "restore-keys", level: historyLevel, apply: (*txn).restoreKeys, validate: (*Command).validateRestoreKeys, checkValue: checkRestorePoint, addsData: restoreGrows},
+
+	OpStage:  {name: "stage", level: revertLevel, apply: (*txn).addToStage, needsKey: true, validate: (*Command).validateRevert, checkValue: checkRevert, addsData: revertGrows},
+	OpRevert: {name: "revert", level: revertLevel, apply: (*txn).revert, validate: (*Command).validateRevert, checkValue: checkRevert, addsData: revertGrows},
 }
 
 // maxOp is the highest operation.

@@ -47,6 +47,8 @@ import (
 //	    12 of load  as a row                                                         in order, after their load
 //	    13 summary  str prefix │ uv index                                            in order, after the stones; from level 12
 //	    14 history  a part of the history (package undo)                             in order, while it is enabled; from level 14
+//	    15 stage    see stage.go                                                     once, if a revert is staged; from level 16
+//	    16 staged   an edit (revert.go)                                              in order, after their stage
 //
 // From level 6 on, replicas that applied the same entries write the same bytes. A partition at the first level never
 // has a load, and writes version 1, which every release can read.
@@ -75,6 +77,8 @@ const (
 	recordLoadRow recordKind = 12
 	recordSummary recordKind = 13
 	recordHistory recordKind = 14
+	recordStage   recordKind = 15
+	recordStaged  recordKind = 16
 )
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
@@ -153,6 +157,9 @@ func (s *Snapshot) writeRecords(sw *snapshotWriter) {
 			sw.record(recordHistory, part)
 			return sw.err == nil
 		})
+	}
+	if v.stage != nil {
+		v.stage.write(sw)
 	}
 	if v.load != nil {
 		v.load.write(sw, b)

@@ -110,6 +110,16 @@ func (q *tombstoneQueue) evict(t *txn) {
 	}
 }
 
+// summarize records deletions under a prefix as if their tombstones had been evicted. keys are the keys that exist.
+func (g *tombstones) summarize(prefix []byte, index uint64, keys *btree.Tree) {
+	if len(prefix) == 0 {
+		g.floor = index
+		return
+	}
+	g.evicted.add(prefix, index)
+	g.evicted.compact(keys)
+}
+
 // restore adds a tombstone from a snapshot. The caller must call commit.
 func (g *tombstones) restore(s tombstone) {
 	if replaced := g.stones.Put(btree.Item{Key: []byte(s.key), Create: s.index, Modify: s.index}); !replaced {

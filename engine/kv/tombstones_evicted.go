@@ -28,9 +28,10 @@ type summaries struct {
 	n    int
 }
 
-// add records a deletion under a prefix. Indexes must not decrease.
+// add records a deletion under a prefix. The summary of a staged revert can be newer than a tombstone that is evicted later.
 func (s *summaries) add(prefix []byte, index uint64) {
-	replaced := s.tree.Put(btree.Item{Key: prefix, Modify: index})
+	old, _ := s.tree.Get(prefix)
+	replaced := s.tree.Put(btree.Item{Key: prefix, Modify: max(index, old.Modify)})
 	if !replaced {
 		s.n++
 	}

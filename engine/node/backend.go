@@ -29,7 +29,10 @@ func (n *Node) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.
 	if err != nil {
 		return kv.Result{}, err
 	}
-	id, _ := httpapi.WriteNumber(ctx)
+	var id kv.ID
+	if cmd.Op != kv.OpStage { // the request's number belongs to the commit
+		id, _ = httpapi.WriteNumber(ctx)
+	}
 	cmd = cmd.With(n.partitions[0].State().Settings(), p.State().Level())
 	res, err := p.Write(ctx, cmd, replica.Relayed{ID: id, Retried: relay.Retried(ctx)})
 	if res.OK && history.Concerns(cmd.Settings) {

@@ -19,6 +19,7 @@ func Commands() command.Set {
 		"kv purge-history": kvPurgeHistoryCommand,
 		"kv put":           kvPutCommand,
 		"kv restore":       kvRestoreCommand,
+		"kv undo":          kvUndoCommand,
 		"kv watch":         kvWatchCommand,
 		"lock":             lockCommand,
 		"migrate":          migrateCommand,

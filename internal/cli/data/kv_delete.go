@@ -20,7 +20,8 @@ var kvDeleteCommand = command.Command{
 	Synopsis: "Delete a key, or all keys with a prefix",
 	Usage:    "[options] KEY",
 	Help: `Deletes a key. A missing key is not an error. -recurse first counts the keys, and prompts on a
-terminal. A prefix need not be a folder: app also matches app2/.
+terminal. A prefix need not be a folder: app also matches app2/. It warns if the history cannot
+undo the deletion.
 
   $ holdfast kv delete config/greeting
   $ holdfast kv delete -recurse config/
@@ -87,7 +88,11 @@ func (o *kvDelete) deleteTree(ctx context.Context, prefix string) error {
 	return o.Perform(ctx, o.approval, func(_ context.Context, c *api.Client) (command.Change, error) {
 		return command.Change{
 			Question: command.Question{Text: question},
-			Survey:   func(ctx context.Context) ([]string, error) { return surveyTree(ctx, c, prefix, o.Partition) },
+			Survey: func(ctx context.Context) ([]string, error) {
+				finality := surveyFinality(ctx, c, prefix, o.Partition)
+				effects, err := surveyTree(ctx, c, prefix, o.Partition)
+				return append(effects, finality...), err
+			},
 			Apply: func(ctx context.Context) error {
 				if err := c.DeleteTree(ctx, prefix, api.Write{Partition: o.Partition}); err != nil {
 					return err
@@ -97,6 +102,15 @@ func (o *kvDelete) deleteTree(ctx context.Context, prefix string) error {
 			},
 		}, nil
 	})
+}
+
+// surveyFinality warns if the deletion of a prefix cannot be undone. Consul and older servers do not tell.
+func surveyFinality(ctx context.Context, c *api.Client, prefix, partition string) []string {
+	forecast, err := c.ForecastDeletion(ctx, prefix, partition)
+	if err != nil || !forecast.Final {
+		return nil
+	}
+	return []string{"Warning: this is final. The history cannot undo it, because it is disabled, excludes some of these keys, or is too small for them."}
 }
 
 // surveyTree describes the keys with a prefix. After an error, it describes those that it has seen.

@@ -4,6 +4,7 @@
 package data
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -20,9 +21,9 @@ import (
 var kvHistoryCommand = command.Command{
 	Synopsis: "Show who changed or deleted keys, and their earlier values",
 	Usage:    "[options] KEY",
-	Help: `Lists the changes of a key, newest first, with the accessor ID of the token and the node that the
-client called. Pass a time to holdfast kv restore -at to get that version back. -json has the whole
-values. With -recurse, it lists the changes under a prefix, without values.
+	Help: `Lists the changes of a key, newest first, with the token, the client's address and the node that it
+called. Pass a CHANGE to holdfast kv undo to take it back, or a time to holdfast kv get -at. -json
+has the whole values. With -recurse, it lists the changes under a prefix, without values.
 
 It requires operator read permission, and write permission on the keys.
 
@@ -74,7 +75,7 @@ func (o *kvHistory) run(ctx context.Context, key string) error {
 func (o *kvHistory) read(ctx context.Context) (all api.KVHistory, err error) {
 	err = o.Call(ctx, func(_ context.Context, c *api.Client) error {
 		for q := o.query; ; q.After = all.Next {
-			q.Limit = api.MaxPageLimit
+			q.Limit, q.LatestDeletion = api.MaxPageLimit, q.After == ""
 			if o.limit > 0 {
 				q.Limit = o.limit - len(all.Revisions)
 			}
@@ -83,6 +84,7 @@ func (o *kvHistory) read(ctx context.Context) (all api.KVHistory, err error) {
 				return err
 			}
 			page.Revisions = append(all.Revisions, page.Revisions...)
+			page.LatestDeletion = cmp.Or(all.LatestDeletion, page.LatestDeletion)
 			all = page
 			if all.Next == "" || len(all.Revisions) == o.limit {
 				return nil
@@ -107,15 +109,22 @@ func (o *kvHistory) print(all []api.KVRevision) error {
 	if o.query.Recurse {
 		last, describe = "KEY", describeKeys
 	}
-	t := command.NewTable(o.Env.Stdout, "TIME", "ACTION", "TOKEN", "NODE", last)
+	t := command.NewTable(o.Env.Stdout, "TIME", "CHANGE", "ACTION", "TOKEN", "FROM", "NODE", last)
 	for i := range all {
 		r := &all[i]
-		t.Row(formatTime(r.Time), string(r.Action), command.OrDash(r.Accessor), command.OrDash(r.Node), describe(r))
+		t.Row(formatTime(r.Time), api.ChangeAt(r.Index).String(), string(r.Action), describeToken(r), command.OrDash(r.Address), command.OrDash(r.Node), describe(r))
 	}
 	if oldest := &all[len(all)-1]; oldest.Before != nil {
-		t.Row("earlier", "-", "-", "-", preview(oldest.Before))
+		t.Row("earlier", "-", "-", "-", "-", "-", preview(oldest.Before))
 	}
 	return t.Flush()
+}
+
+func describeToken(r *api.KVRevision) string {
+	if r.Description == "" {
+		return command.OrDash(r.Accessor)
+	}
+	return fmt.Sprintf("%s (%s)", r.Accessor, r.Description)
 }
 
 var deletions = []api.KVAction{api.KVDelete, api.KVDeleteTree, api.KVSessionDelete, api.KVRestoreDelete}
@@ -136,7 +145,7 @@ func describeValue(r *api.KVRevision) string {
 
 func describeKeys(r *api.KVRevision) string {
 	switch {
-	case r.Action != api.KVDeleteTree && r.Action != api.KVSnapshot:
+	case r.Action != api.KVDeleteTree && r.Action != api.KVSnapshot && r.Action != api.KVRestoreMany:
 		return r.Key
 	case r.Removed < 0:
 		return fmt.Sprintf("%q (too large for the history)", r.Key)
@@ -159,9 +168,22 @@ func (o *kvHistory) notes(h *api.KVHistory) (notes []string) {
 	if h.Next != "" {
 		notes = append(notes, "There are older changes. Use -limit to list more.")
 	}
+	switch {
+	case !h.CanUndo:
+		return append(notes, o.restoreHint(h)...)
+	case h.LatestDeletion != nil:
+		return append(notes, "To undo the latest deletion: "+undoCommand(*h.LatestDeletion))
+	case len(h.Revisions) > 0 && h.Revisions[0].Action == api.KVSet && h.Revisions[0].Before != nil && !h.Revisions[0].Before.Locked:
+		return append(notes, "To undo the latest change: "+api.ChangeAt(h.Revisions[0].Index).UndoCommand(o.Partition))
+	}
+	return notes
+}
+
+// restoreHint returns the next step in a cluster that cannot undo a change yet.
+func (o *kvHistory) restoreHint(h *api.KVHistory) []string {
 	i := slices.IndexFunc(h.Revisions, func(r api.KVRevision) bool { return r.Action == api.KVDelete || r.Action == api.KVDeleteTree })
 	if i < 0 || h.Revisions[i].Removed < 0 {
-		return notes
+		return nil
 	}
 	r := &h.Revisions[i]
 	undo := api.KVRestorePoint{KVKeys: o.query.KVKeys, At: r.UndoAt}
@@ -169,7 +191,7 @@ func (o *kvHistory) notes(h *api.KVHistory) (notes []string) {
 	if len(r.Key) > len(undo.Key) {
 		undo.Key = r.Key
 	}
-	return append(notes, "To undo the latest deletion: "+restoreCommand(undo))
+	return []string{"To return to the time before the latest deletion, which discards later writes: " + restoreCommand(undo)}
 }
 
 // formatTime returns a time of the history in the form that -at accepts.

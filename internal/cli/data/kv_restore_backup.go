@@ -10,6 +10,7 @@ import (
 	"encoding/base64"
 	"flag"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"path/filepath"
@@ -27,7 +28,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
 )
 
-// backupFlags select a snapshot as the source of kv restore.
+// backupFlags select a snapshot as the source of kv restore or kv undo.
 type backupFlags struct {
 	file        string
 	scheduled   bool
@@ -96,7 +97,7 @@ func (f *backupFlags) read(ctx context.Context, env *command.Env, name string, p
 	if err != nil {
 		return nil, err
 	}
-	s := &backupSource{point: point, keys: map[string]*api.KVVersion{}}
+	s := &backupSource{point: point, notes: env.Stderr, keys: map[string]*api.KVVersion{}}
 	partition := cmp.Or(point.Partition, node.PartitionName(0))
 	m, err := node.ReadArchiveKeys(command.Interruptible(ctx, plain), partition, func(e *kv.Entry, locked bool) {
 		if s.selects(e.Key) {
@@ -108,7 +109,9 @@ func (f *backupFlags) read(ctx context.Context, env *command.Env, name string, p
 	}
 	found := false
 	for _, p := range m.Partitions {
-		found = found || p.Name == partition
+		if p.Name == partition {
+			found, s.index = true, p.Index
+		}
 	}
 	if !found { // every current key would seem to be new
 		return nil, command.Refuse(fmt.Sprintf("%s has no partition %q", name, partition), "See its partitions with holdfast snapshot inspect.")
@@ -121,16 +124,19 @@ func (f *backupFlags) read(ctx context.Context, env *command.Env, name string, p
 	return s, nil
 }
 
-// A backupSource is the selected keys of a snapshot. It writes through Consul's routes, and needs the history only for an undo.
+// A backupSource is the selected keys of a snapshot.
 type backupSource struct {
 	point api.KVRestorePoint
 	keys  map[string]*api.KVVersion
+	index uint64 // of the partition in the snapshot
+	notes io.Writer
 }
 
 func (s *backupSource) selects(key string) bool {
-	hasPrefix := func(prefix string) bool { return strings.HasPrefix(key, prefix) }
-	return (key == s.point.Key || s.point.Recurse && hasPrefix(s.point.Key)) && !slices.ContainsFunc(s.point.Except, hasPrefix)
+	return spanOf(s.point.KVKeys).Contains(kv.KeySpan{Key: key})
 }
+
+func spanOf(keys api.KVKeys) kv.KeySpan { return kv.KeySpan{Key: keys.Key, Prefix: keys.Recurse} }
 
 // current returns the selected keys of the cluster, and the index of its first response.
 func (s *backupSource) current(ctx context.Context, c *api.Client) (_ map[string]*api.KVVersion, index uint64, _ error) {
@@ -164,22 +170,47 @@ func (s *backupSource) diff(ctx context.Context, c *api.Client, _ bool) (api.KVD
 	if err != nil {
 		return api.KVDiff{}, err
 	}
+	selected := kv.KeySelection{Keys: spanOf(s.point.KVKeys), Except: s.point.Except, ExceptKeys: s.point.ExceptKeys}
+	diff := api.KVDiff{At: s.point.At, Index: index, Differences: []api.KVDifference{}, Omitted: &api.KVOmitted{}}
+	for _, d := range s.compare(current) {
+		switch {
+		case !selected.Has(d.Key):
+			skip(&diff, d.Key, api.KVSkipExcepted)
+		case d.Restored != nil && d.Restored.Locked:
+			skip(&diff, d.Key, api.KVSkipSession)
+		default:
+			diff.Add(d)
+			diff.Differences = append(diff.Differences, d)
+		}
+	}
+	return diff, checkNames(diff.Differences, "Omit its prefix with -except.")
+}
+
+// compare returns the keys that differ from the snapshot, in order.
+func (s *backupSource) compare(current map[string]*api.KVVersion) (all []api.KVDifference) {
 	names := slices.AppendSeq(slices.Collect(maps.Keys(current)), maps.Keys(s.keys))
 	slices.Sort(names)
-	diff := api.KVDiff{At: s.point.At, Index: index, Differences: []api.KVDifference{}}
 	for _, key := range slices.Compact(names) {
 		now, then := current[key], s.keys[key]
-		if now != nil && then != nil && now.Flags == then.Flags && bytes.Equal(now.Value, then.Value) {
-			continue
+		if now == nil || then == nil || now.Flags != then.Flags || !bytes.Equal(now.Value, then.Value) {
+			all = append(all, api.KVDifference{Key: key, Current: now, Restored: then})
 		}
-		if strings.ContainsRune(key, utf8.RuneError) {
-			return api.KVDiff{}, command.Refuse(fmt.Sprintf("the name of the key %q may not be valid UTF-8, and would be altered in JSON", key), "Omit its prefix with -except.")
-		}
-		one := api.KVDifference{Key: key, Current: now, Restored: then}
-		diff.Add(one)
-		diff.Differences = append(diff.Differences, one)
 	}
-	return diff, nil
+	return all
+}
+
+func skip(diff *api.KVDiff, key string, reason api.KVSkipReason) {
+	diff.Omitted.Skipped++
+	diff.Omitted.Skips = append(diff.Omitted.Skips, api.KVSkip{Key: key, Reason: reason})
+}
+
+func checkNames(all []api.KVDifference, advice string) error {
+	for _, d := range all {
+		if strings.ContainsRune(d.Key, utf8.RuneError) {
+			return command.Refuse(fmt.Sprintf("the name of the key %q may not be valid UTF-8, and would be altered in JSON", d.Key), advice)
+		}
+	}
+	return nil
 }
 
 func (s *backupSource) restore(ctx context.Context, c *api.Client, diff *api.KVDiff) (api.KVRestored, error) {
@@ -189,11 +220,21 @@ func (s *backupSource) restore(ctx context.Context, c *api.Client, diff *api.KVD
 		return api.KVRestored{}, err
 	}
 	if key, changed := firstChange(diff.Differences, again.Differences); changed {
-		return api.KVRestored{}, command.Refuse(fmt.Sprintf("the key %q has changed since the diff", key), "Run the command again, or omit the key with -except.")
+		return api.KVRestored{}, command.Refuse(fmt.Sprintf("the key %q has changed since the diff", key), "Run the command again, or omit the key with -except-key.")
 	}
-	all, undoAt := again.Differences, time.Time{}
+	done, err := sendEdits(ctx, c, s.point, &again, true)
+	if !needsTransactions(err) {
+		return done, err
+	}
+	printable.Fprintf(s.notes, "Note: the keys are written in several transactions, because an atomic restore is not possible: %s\n", err.Error())
+	return s.restoreInTransactions(ctx, c, &again)
+}
+
+// restoreInTransactions writes through Consul's routes, and needs the history only for an undo.
+func (s *backupSource) restoreInTransactions(ctx context.Context, c *api.Client, diff *api.KVDiff) (api.KVRestored, error) {
+	all, undoAt := diff.Differences, time.Time{}
 	for done := 0; done < len(all); {
-		batch := nextBatch(all[done:])
+		batch := nextBatch(all[done:], api.MaxTxnOps)
 		if err := s.write(ctx, c, batch); err != nil {
 			return api.KVRestored{}, s.partialRestore(done, len(all), batch, undoAt, err)
 		}
@@ -205,7 +246,7 @@ func (s *backupSource) restore(ctx context.Context, c *api.Client, diff *api.KVD
 	if !undoAt.IsZero() && !s.historyCovers(ctx, c, undoAt) { // a large restore can evict its own first changes
 		undoAt = time.Time{}
 	}
-	return api.KVRestored{KVCounts: again.KVCounts, UndoAt: undoAt, Final: undoAt.IsZero()}, nil
+	return api.KVRestored{KVCounts: diff.KVCounts, Omitted: diff.Omitted, UndoAt: undoAt, Final: undoAt.IsZero()}, nil
 }
 
 func (s *backupSource) warnings(ctx context.Context, c *api.Client) []string {
@@ -219,7 +260,7 @@ func (s *backupSource) warnings(ctx context.Context, c *api.Client) []string {
 func (s *backupSource) historyCovers(ctx context.Context, c *api.Client, at time.Time) bool {
 	ctx, cancel := context.WithTimeout(ctx, command.CallTimeout)
 	defer cancel()
-	_, err := c.DiffKeys(ctx, api.KVRestorePoint{KVKeys: s.point.KVKeys, Except: s.point.Except, At: at}, api.Page{Limit: 1})
+	_, err := c.DiffKeys(ctx, api.KVRestorePoint{KVKeys: s.point.KVKeys, Except: s.point.Except, ExceptKeys: s.point.ExceptKeys, At: at}, api.Page{Limit: 1})
 	return err == nil
 }
 
@@ -259,8 +300,8 @@ func indexOf(v *api.KVVersion) uint64 {
 	return v.ModifyIndex
 }
 
-// nextBatch returns the first differences that fit in a transaction, or the first alone.
-func nextBatch(all []api.KVDifference) []api.KVDifference {
+// nextBatch returns the first differences that fit in a request, or the first alone.
+func nextBatch(all []api.KVDifference, limit int) []api.KVDifference {
 	const opBytes, escapedByte = 128, 6 // the JSON of an operation without its key and value, and of a byte of the key at most
 	size := 0
 	for i, d := range all {
@@ -268,7 +309,7 @@ func nextBatch(all []api.KVDifference) []api.KVDifference {
 		if d.Restored != nil {
 			size += base64.StdEncoding.EncodedLen(len(d.Restored.Value))
 		}
-		if i == api.MaxTxnOps || i > 0 && size > api.MaxTxnBytes {
+		if i == limit || i > 0 && size > api.MaxTxnBytes {
 			return all[:i]
 		}
 	}

@@ -4,22 +4,21 @@
 package data
 
 import (
-	"bytes"
-	"encoding/json"
+	"cmp"
 	"fmt"
 	"io"
 	"slices"
 	"strings"
-	"unicode/utf8"
-
-	linediff "github.com/rogpeppe/go-internal/diff"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/linediff"
 )
 
-func printDiff(out io.Writer, point api.KVRestorePoint, diff *api.KVDiff) {
+// printKeys lists the first differences and the skipped keys.
+func printKeys(out io.Writer, diff *api.KVDiff) {
 	shown := lossesFirst(diff)
 	for _, d := range shown {
 		switch {
@@ -35,9 +34,13 @@ func printDiff(out io.Writer, point api.KVRestorePoint, diff *api.KVDiff) {
 	if more := diff.Total() - len(shown); more > 0 {
 		fmt.Fprintf(out, "... and %d more, which -dry-run -json lists\n", more)
 	}
-	printable.Fprintf(out, "To return %s to %s: %d to create, %d to change, %d to delete.\n",
-		describeSelection(point.KVKeys), formatTime(diff.At), diff.Created, diff.Changed, diff.Deleted)
-	if mayLeaveFolder(point.KVKeys, shown, diff.Total()) {
+	printSkips(out, diff.Omitted)
+}
+
+func printDiff(out io.Writer, point api.KVRestorePoint, diff *api.KVDiff) {
+	printKeys(out, diff)
+	printable.Fprintf(out, "To return %s to %s: %s.\n", describeSelection(point.KVKeys), formatTime(diff.At), describeCounts(diff))
+	if mayLeaveFolder(point.KVKeys, lossesFirst(diff), diff.Total()) {
 		printable.Fprintf(out, "Warning: the prefix does not end with a slash, so it also matches keys outside %q.\n", point.Key+"/")
 	}
 	if diff.Final {
@@ -71,38 +74,75 @@ func lossesFirst(diff *api.KVDiff) []api.KVDifference {
 	return all[:min(len(all), shownDifferences)]
 }
 
-// shownLines and shownWidth limit the diff of one value.
-const shownLines, shownWidth = 40, 200
+// shownLines limits the diff of one value.
+const shownLines = 40
 
 // printLines prints a unified diff of two texts, unless their previews show all of them.
 func printLines(out io.Writer, from, to []byte) {
-	if max(len(from), len(to)) <= previewBytes || !utf8.Valid(from) || !utf8.Valid(to) || bytes.Equal(from, to) {
+	if max(len(from), len(to)) <= previewBytes {
 		return
 	}
-	if a, b := expandJSON(from), expandJSON(to); !bytes.Equal(a, b) {
-		from, to = a, b
-	}
-	const headerLines = 3
-	end := []byte("\n")
-	unified := linediff.Diff("", slices.Concat(from, end), "", slices.Concat(to, end))
-	lines := strings.Split(strings.TrimSuffix(string(unified), "\n"), "\n")[headerLines:]
-	for _, line := range lines[:min(len(lines), shownLines)] {
-		if len(line) > shownWidth {
-			line = strings.ToValidUTF8(line[:shownWidth], "") + "..."
-		}
+	for _, line := range linediff.Lines(from, to, shownLines) {
 		fmt.Fprintln(out, "    "+printable.Text(line))
-	}
-	if more := len(lines) - shownLines; more > 0 {
-		fmt.Fprintf(out, "    ... and %s\n", command.Count(more, "more line"))
 	}
 }
 
-// expandJSON gives each member of a JSON value on one line its own.
-func expandJSON(value []byte) []byte {
-	const maxBytes = 64 << 10 // the effort is the number of members times their depth
-	var expanded bytes.Buffer
-	if len(value) > maxBytes || bytes.ContainsRune(bytes.TrimSpace(value), '\n') || json.Indent(&expanded, value, "", "") != nil {
-		return value
+var skipReasons = map[api.KVSkipReason]string{
+	api.KVSkipWritten:   "it was written since",
+	api.KVSkipSession:   "it belongs or belonged to a session",
+	api.KVSkipUncertain: "its history is incomplete",
+	api.KVSkipExcepted:  "it is excepted",
+}
+
+// printSkips lists the keys that stay as they are. An older server reports none.
+func printSkips(out io.Writer, omitted *api.KVOmitted) {
+	if omitted == nil {
+		return
 	}
-	return expanded.Bytes()
+	shown := omitted.Skips[:min(len(omitted.Skips), shownDifferences)]
+	for _, s := range shown {
+		printable.Fprintf(out, "! %s: skipped, because %s\n", s.Key, cmp.Or(skipReasons[s.Reason], string(s.Reason)))
+	}
+	if more := omitted.Skipped - len(shown); more > 0 {
+		fmt.Fprintf(out, "... and %s; -json lists those that the token may write\n", command.Count(more, "more skipped key"))
+	}
+}
+
+func describeCounts(diff *api.KVDiff) string {
+	text := fmt.Sprintf("%d to create, %d to change, %d to delete", diff.Created, diff.Changed, diff.Deleted)
+	if o := diff.Omitted; o != nil && o.Skipped > 0 {
+		text += fmt.Sprintf(", %d to skip", o.Skipped)
+	}
+	return text
+}
+
+// printResult reports what the server has done, and the keys that it has skipped beyond those of the diff.
+func printResult(out io.Writer, diff *api.KVDiff, done *api.KVRestored, point api.KVRestorePoint) {
+	text := "Success! Restored " + command.Count(done.Total(), "key")
+	if done.Total() == 0 {
+		text = "Restored no key"
+	}
+	if o := done.Omitted; o != nil && o.Skipped > 0 {
+		printSkips(out, furtherSkips(cmp.Or(diff.Omitted, &api.KVOmitted{}), o))
+		text += fmt.Sprintf(", and skipped %d", o.Skipped)
+	}
+	fmt.Fprintln(out, text+".")
+	switch {
+	case done.Total() == 0:
+	case done.Final:
+		fmt.Fprintln(out, undoAdvice(point, time.Time{}))
+	case done.Change.IsZero():
+		fmt.Fprintln(out, undoAdvice(point, done.UndoAt))
+	default:
+		fmt.Fprintln(out, "To undo this: "+done.Change.UndoCommand(point.Partition))
+	}
+}
+
+func furtherSkips(earlier, later *api.KVOmitted) *api.KVOmitted {
+	known := map[string]bool{}
+	for _, s := range earlier.Skips {
+		known[s.Key] = true
+	}
+	further := slices.DeleteFunc(slices.Clone(later.Skips), func(s api.KVSkip) bool { return known[s.Key] })
+	return &api.KVOmitted{Skipped: later.Skipped - earlier.Skipped, Skips: further}
 }

@@ -20,8 +20,23 @@ func restoreCommand(p api.KVRestorePoint) string {
 	for _, prefix := range p.Except {
 		flags = append(flags, "-except", shellWord(prefix))
 	}
+	for _, key := range p.ExceptKeys {
+		flags = append(flags, "-except-key", shellWord(key))
+	}
 	flags = append(flags, "-at", formatTime(p.At))
 	return commandFor("restore", p.KVKeys, flags...)
+}
+
+// undoCommand returns the command that undoes a change, or a part of it.
+func undoCommand(u api.KVUndo) string {
+	line := u.Change.UndoCommand(u.Partition)
+	switch {
+	case u.Key == "":
+		return line
+	case u.Recurse:
+		return line + " -prefix " + shellWord(u.Key)
+	}
+	return line + " -key " + shellWord(u.Key)
 }
 
 // purgeCommand returns the command that purges the history of keys.

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/timearg"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/timearg"
 )
 
 var eventsCommand = command.Command{

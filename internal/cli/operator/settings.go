@@ -80,7 +80,7 @@ var settingsSetCommand = command.Command{
 	Synopsis: "Change a cluster setting",
 	Usage:    "[options] NAME VALUE | -default NAME",
 	Help: `Changes a setting, or resets it with -default. If Terraform's settings map manages it, the next plan
-shows the change as drift.
+shows the change as drift. On a terminal, it prompts before it erases the history of keys.
 
   $ holdfast settings set storage.max_sync_duration 40s
   $ holdfast settings set -default storage.max_sync_duration
@@ -94,7 +94,8 @@ requests per second.
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
 		reset := flags.Bool("default", false, "reset the setting to its default")
-		return func(ctx context.Context, args []string) error { return settingsSet(ctx, t, args, *reset) }
+		approval := command.NewApproval(env, flags, command.ProceedUnattended)
+		return func(ctx context.Context, args []string) error { return settingsSet(ctx, t, approval, args, *reset) }
 	},
 }
 
@@ -108,7 +109,7 @@ func failoverOff(values map[string]string) string {
 	return fmt.Sprintf("Note: the threshold (%v) exceeds storage.max_sync_duration (%v), so no log will fail over.", threshold, maxSync)
 }
 
-func settingsSet(ctx context.Context, t *command.Target, args []string, reset bool) error {
+func settingsSet(ctx context.Context, t *command.Target, approval *command.Approval, args []string, reset bool) error {
 	change := map[string]*string{}
 	switch {
 	case reset && len(args) == 1:
@@ -117,6 +118,9 @@ func settingsSet(ctx context.Context, t *command.Target, args []string, reset bo
 		change[args[0]] = &args[1]
 	default:
 		return command.Usage("expected NAME and VALUE, or -default NAME")
+	}
+	if err := confirmErasure(ctx, t, approval, args[0], change[args[0]]); err != nil {
+		return err
 	}
 	c, ctx, done, err := t.Client(ctx)
 	if err != nil {

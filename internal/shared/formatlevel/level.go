@@ -47,7 +47,7 @@ const (
 	V14
 	// V15 adds the value ExitIfBlocked of SettingMaxSyncExit.
 	V15
-	// V16 adds OpRevert, and the description and the address in the author of a command.
+	// V16 adds OpStage and OpRevert with their records, and the description and the address in the author of a command.
 	V16
 
 	next

@@ -1,41 +1,26 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// The history of a key or a prefix, and the restore. A restore is guarded by the index of the diff that the user has seen.
+// The history of a key or a prefix, the undo of a change, and the restore to a time. A restore is guarded by the index of the diff that the user has seen.
 "use strict";
 
 (() => {
-  const shownLines = 200;
   const scopeOf = ({ key = "", recurse, partition }) => ({ key, recurse: recurse ? "true" : null, partition });
   const nameOf = (scope) => scope.recurse ? (scope.key ? `the prefix ${scope.key}` : "all keys") : `the key ${scope.key}`;
   const back = (scope) => scope.recurse ? link("Current keys", "keys", { prefix: scope.key, partition: scope.partition }) : link("Current value", "key", { key: scope.key, partition: scope.partition });
 
-  // linesOf returns the lines of a version, which has none if the key does not exist.
-  function linesOf(version) {
-    if (!version) return [];
-    const data = Uint8Array.from(atob(version.Value ?? ""), (c) => c.charCodeAt(0)), flags = version.Flags ? [`(flags ${version.Flags})`] : [];
-    try {
-      return [...new TextDecoder("utf-8", { fatal: true, ignoreBOM: true }).decode(data).split("\n"), ...flags];
-    } catch {
-      return [`(binary, ${bytes(data.length)}, ModifyIndex ${version.ModifyIndex})`, ...flags];
-    }
+  // diff shows the lines that the server has compared. It sends none for binary, empty or equal values.
+  function diff(from, to, lines) {
+    const tags = { "-": "del", "+": "ins" };
+    const show = (line) => /^[-+ ]/.test(line) ? h(tags[line[0]] ?? "span", null, `${line[0]} ${line.slice(1)}`) : h("span", null, line);
+    const both = (describe) => [from && `-(${describe(from)})`, to && `+(${describe(to)})`].filter(Boolean);
+    const size = (v) => bytes(atob(v.Value ?? "").length);
+    const text = lines?.split("\n") ?? (from?.Value === to?.Value ? [" (the same value)"] : both(size));
+    const flags = (from?.Flags ?? 0) === (to?.Flags ?? 0) ? [] : both((v) => `flags ${v.Flags}`);
+    return h("pre", { class: "diff" }, [...text, ...flags].map(show));
   }
 
-  // diff shows the lines of two versions between their common start and their common end.
-  function diff(from, to) {
-    const a = linesOf(from), b = linesOf(to);
-    let start = 0, end = 0;
-    while (start < Math.min(a.length, b.length) && a[start] === b[start]) start++;
-    while (end < Math.min(a.length, b.length) - start && a.at(-1 - end) === b.at(-1 - end)) end++;
-    const lines = (tag, sign, all) => {
-      const changed = all.slice(start, all.length - end), more = changed.length - shownLines;
-      return changed.length > 0 && h(tag, null, changed.slice(0, shownLines).map((line) => `${sign} ${line}`).join("\n"), more > 0 && `\n… ${plural(more, "more line")}`);
-    };
-    const same = (n) => n > 0 && h("span", null, `… ${plural(n, "unchanged line")}`);
-    return h("pre", { class: "diff" }, same(start), lines("del", "-", a), lines("ins", "+", b), same(end));
-  }
-
-  const sweeps = (revision) => ["delete-tree", "snapshot-restore"].includes(revision.Action);
+  const sweeps = (revision) => ["delete-tree", "snapshot-restore", "restore"].includes(revision.Action);
   const deletes = (revision) => revision.Action.includes("delete");
 
   views.history = (parameters) => {
@@ -45,14 +30,16 @@
     const target = (r) => scope.recurse && r.Key.length >= scope.key.length ? { ...scope, key: r.Key, recurse: sweeps(r) ? "true" : null } : scope;
     const change = (r) => {
       if (scope.recurse) return sweeps(r) ? [mono(r.Key || "all keys"), note(r.Removed < 0 ? "too large for the history" : plural(r.Removed ?? 0, "key"))] : link(r.Key, "history", target(r));
-      return r.After || deletes(r) || sweeps(r) ? diff(r.Before, r.After) : "The value is no longer in the history.";
+      return r.After || r.Before && (deletes(r) || sweeps(r)) ? diff(r.Before, r.After, r.Lines) : "The value is no longer in the history.";
     };
     const columns = {
       Time: (r) => h("time", { datetime: r.Time }, r.Time), Action: (r) => r.Action,
-      By: (r) => [mono(r.Accessor || "no token"), note(r.Node && "through " + r.Node)],
+      By: (r) => [r.Description ? [r.Description, note(r.Accessor)] : mono(r.Accessor || "no token"), note(r.Address && "from " + r.Address), note(r.Node && "through " + r.Node)],
       Change: change,
-      Restore: (r) => link(deletes(r) ? "Undo this deletion" : "Undo this change", "restore", { ...target(r), at: r.UndoAt }),
     };
+    const undo = (r) => link(`Undo change ${r.Index}`, "undo", { change: r.Index, partition: scope.partition });
+    const rewind = (r) => link("Restore to before this", "restore", { ...target(r), at: r.UndoAt });
+    const latest = (d) => h("p", null, link("Undo the latest deletion", "undo", { change: d.Change, key: d.Key, recurse: d.Recurse, partition: scope.partition }), ` (change ${d.Change})`);
     const at = h("input", { required: true, autocomplete: "off", spellcheck: "false", placeholder: "10m" });
     const compare = (event) => {
       event.preventDefault();
@@ -62,11 +49,13 @@
     return {
       section: "keys", title: "History of " + nameOf(scope),
       element: h("div", null, h("h1", null, "History of ", nameOf(scope)), h("p", null, back(scope), " · ", filter),
-        h("form", { class: "toolbar", onsubmit: compare }, field("Time in RFC 3339, or how long ago", at), h("button", null, "Compare")), body, facts),
+        h("form", { class: "toolbar", onsubmit: compare }, field("Time with its zone, or how long ago", at), h("button", null, "Compare")), body, facts),
       async refresh() {
-        const query = { recurse: scope.recurse, partition: scope.partition, deletions: parameters.deletions, after: parameters.after };
+        const query = { recurse: scope.recurse, partition: scope.partition, deletions: parameters.deletions, after: parameters.after, lines: "", "latest-deletion": "" };
         const { value, stale } = await readLatest(kvPath(scope.key, "kv-history"), query);
-        patch(body, table(columns, value.Revisions, value.Excluded ? "A setting excludes these keys from the history." : value.Gaps ? "The history is incomplete." : "No changes."));
+        const Undo = (r) => value.CanUndo && r.Action !== "snapshot-restore" ? undo(r) : rewind(r);
+        patch(body, value.LatestDeletion && latest(value.LatestDeletion), table({ ...columns, Undo }, value.Revisions,
+          value.Excluded ? "A setting excludes these keys from the history." : value.Gaps ? "The history is incomplete." : "No changes."));
         patch(facts, `The history starts at ${value.Since}. `, value.Gaps && `Changes may be missing: ${value.Gaps.join("; ")}. `,
           value.Next && link("Older changes", "history", { ...same, after: value.Next }));
         return stale;
@@ -74,25 +63,45 @@
     };
   };
 
-  views.restore = (parameters) => {
-    const scope = scopeOf(parameters), body = h("div"), message = h("div", { id: "message", role: "alert" });
-    const send = (method, query) => call(method, kvPath(scope.key, "kv-restore"), { query: { recurse: scope.recurse, partition: scope.partition, ...query } }).then(decoded);
+  const total = (counts) => counts.Created + counts.Changed + counts.Deleted;
+  const outcome = (d) => (d.Current ? (d.Restored ? "changed" : "deleted") : "created") + (d.Current?.Locked ? ", but is locked" : d.Restored?.Locked ? ", without its lock" : "");
+  const reasons = { "written-since": "It was written since.", session: "It belongs or belonged to a session.", uncertain: "Its history is incomplete." };
+
+  // omissions shows what a plan or a result leaves as it is.
+  function omissions({ Skipped = 0, Skips = [], Unchanged = 0, Unrecorded = 0, UnrecordedKeys = [] } = {}) {
+    const shown = Skips.slice(0, List.pageSize), gaps = UnrecordedKeys.slice(0, 5).map((k) => nameOf({ key: k.Key, recurse: k.Recurse }));
+    return present([
+      Unrecorded > 0 && h("p", { class: "card message warn" }, `The undo may be incomplete, because the history has ${plural(Unrecorded, "gap")}`,
+        gaps.length > 0 && `, such as ${gaps.join(", ")}`, ". holdfast kv undo -from-backup takes such keys from a backup."),
+      Unchanged > 0 && h("p", null, `Already as before the change: ${plural(Unchanged, "key")}.`),
+      shown.length > 0 && table({ "Skipped key": (s) => mono(s.Key), Why: (s) => reasons[s.Reason] ?? s.Reason }, shown),
+      Skipped > shown.length && h("p", { class: "hint" }, `${plural(Skipped - shown.length, "more key")} skipped.`),
+    ]);
+  }
+
+  // planView shows the diff of a restore or an undo, and applies it. The server decides and reports everything.
+  function planView(scope, { verb, title, goal, query, confirmation }) {
+    const body = h("div"), omitted = h("div"), message = h("div", { id: "message", role: "alert" });
+    const send = (method, more) => call(method, kvPath(scope.key, "kv-" + verb), { query: { recurse: scope.recurse, partition: scope.partition, ...more }, timeout: 300000 }).then(decoded);
     const say = (tone, ...children) => {
       const box = h("div", { class: "card message " + tone, tabindex: -1 }, children);
       message.replaceChildren(box);
       box.focus();
     };
-    const total = (counts) => counts.Created + counts.Changed + counts.Deleted;
-    const outcome = (d) => (d.Current ? (d.Restored ? "changed" : "deleted") : "created") + (d.Current?.Locked ? ", but is locked" : d.Restored?.Locked ? ", without its lock" : "");
 
-    async function restore(plan, button) {
+    function wayBack(plan, done) {
+      if (done.Final || plan.Final && !done.Change) return "The history cannot undo this.";
+      return done.Change ? link(`Undo this ${verb}`, "undo", { change: done.Change, partition: scope.partition }) : link("Restore to before this", "restore", { ...scope, at: done.UndoAt });
+    }
+
+    async function apply(plan, button) {
       button.disabled = true;
       try {
-        const { value } = await send("PUT", { at: plan.At, cas: plan.Index });
-        say("ok", `Restored ${plural(total(value), "key")}. `,
-          value.Final || plan.Final ? "The history cannot undo this." : link("Undo this restore", "restore", { ...scope, at: value.UndoAt }));
+        const { value } = await send("PUT", confirmation(plan));
+        omitted.replaceChildren(...omissions(value.Omitted));
+        say("ok", `Restored ${plural(total(value), "key")}`, value.Omitted?.Skipped > 0 && `, and skipped ${count(value.Omitted.Skipped)}`, ". ", total(value) > 0 && wayBack(plan, value));
       } catch (error) {
-        const refused = error instanceof APIError && error.status < 500;
+        const refused = error instanceof APIError && (error.status < 500 || error.status === 507);
         say("bad", explain(error), refused ? "" : " The keys may have been restored.", " Reload the page for a new diff.");
       }
     }
@@ -100,22 +109,39 @@
     function show(plan) {
       const shown = [...plan.Differences.filter((d) => d.Current), ...plan.LaterLosses ?? [], ...plan.Differences.filter((d) => !d.Current)];
       const n = total(plan), more = n - shown.length;
-      const button = h("button", { type: "button", disabled: plan.Locked > 0, onclick: () => restore(plan, button) }, `Restore ${plural(n, "key")}`);
+      const button = h("button", { type: "button", disabled: plan.Locked > 0, onclick: () => apply(plan, button) }, `Restore ${plural(n, "key")}`);
+      omitted.replaceChildren(...omissions(plan.Omitted));
       body.replaceChildren(...present([
-        h("p", null, `To return to ${plan.At}: ${count(plan.Created)} to create, ${count(plan.Changed)} to change, ${count(plan.Deleted)} to delete.`,
-          plan.Locked > 0 && ` A session holds ${plural(plan.Locked, "affected key")}. End it first, or omit its keys with holdfast kv restore -except.`,
+        h("p", null, `${goal(plan)}: ${count(plan.Created)} to create, ${count(plan.Changed)} to change, ${count(plan.Deleted)} to delete.`,
+          plan.Locked > 0 && ` A session holds ${plural(plan.Locked, "affected key")}. End it first, or omit its keys with holdfast kv restore -except-key.`,
           plan.WereLocked > 0 && " Locks are not restored.",
-          plan.Final && " This restore is too large for the history to undo. To keep a way back, first save a snapshot."),
-        n > 0 && h("div", { class: "actions" }, button), message,
-        table({ Key: (d) => mono(d.Key), "Will be": outcome, Change: (d) => diff(d.Current, d.Restored) }, shown, "The keys are as they were then."),
-        more > 0 && h("p", { class: "hint" }, `${plural(more, "more key")} will be restored too. holdfast kv restore -dry-run -json lists all.`),
+          plan.Final && ` This ${verb} is too large for the history to undo. To keep a way back, first save a snapshot.`),
+        n > 0 && h("div", { class: "actions" }, button), message, omitted,
+        table({ Key: (d) => mono(d.Key), "Will be": outcome, Change: (d) => diff(d.Current, d.Restored, d.Lines) }, shown, "No key would change."),
+        more > 0 && h("p", { class: "hint" }, `${plural(more, "more key")} will be restored too. holdfast kv ${verb} -dry-run -json lists all.`),
       ]));
     }
 
     return {
-      section: "keys", title: "Restore " + nameOf(scope),
-      element: h("div", null, h("h1", null, "Restore ", nameOf(scope)), h("p", null, back(scope), " · ", link("History", "history", scope)), body),
-      refresh: async () => show((await send("GET", { at: parameters.at })).value),
+      section: "keys", title,
+      element: h("div", null, h("h1", null, title), h("p", null, back(scope), " · ", link("History", "history", scope)), body),
+      refresh: async () => show((await send("GET", { ...query, lines: "" })).value),
     };
+  }
+
+  views.restore = (parameters) => {
+    const scope = scopeOf(parameters);
+    return planView(scope, {
+      verb: "restore", title: "Restore " + nameOf(scope), goal: (plan) => `To return to ${plan.At}, and discard all later writes`,
+      query: { at: parameters.at }, confirmation: (plan) => ({ at: plan.At, cas: plan.Index }),
+    });
+  };
+
+  views.undo = ({ change = "", key, recurse, partition }) => {
+    const scope = scopeOf({ key, recurse: recurse || !key, partition });
+    return planView(scope, {
+      verb: "undo", title: `Undo change ${change}` + (key ? ` of ${nameOf(scope)}` : ""), goal: () => "To undo it, and keep all other writes",
+      query: { change }, confirmation: () => ({ change }),
+    });
   };
 })();

@@ -34,6 +34,8 @@ const (
 	Renewal
 	// Archive lets a transfer take any amount of time.
 	Archive
+	// Lengthy lets a server work for minutes before it responds.
+	Lengthy
 
 	// Local makes a client node serve the route itself.
 	Local

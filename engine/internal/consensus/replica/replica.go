@@ -140,7 +140,9 @@ func New(o Options, snapshots *raftlog.Snapshots) *Replica {
 		stopped: make(chan struct{}), starting: make(chan struct{}, 1), raftStopping: make(chan struct{}), raftStopped: make(chan struct{}),
 	}
 	r.ctx, r.cancel = context.WithCancel(context.Background())
-	r.compactor = raftlog.NewCompactor(o.Log.Dir, o.Log, snapshots, func() int64 { return r.machine.Bytes() + r.machine.LoadBytes() + r.machine.History().Usage().Bytes }, r.log)
+	r.compactor = raftlog.NewCompactor(o.Log.Dir, o.Log, snapshots, func() int64 {
+		return r.machine.Bytes() + r.machine.LoadBytes() + r.machine.StageBytes() + r.machine.History().Usage().Bytes
+	}, r.log)
 	r.applied = applied.NewTracker(&r.running)
 	r.hooks.apply = r.machine.Apply
 	r.claims.init(o.Quota.Add(r.machine, r.askPrefixReport))

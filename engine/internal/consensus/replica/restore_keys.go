@@ -22,7 +22,7 @@ const (
 	checksRestoresTimeout = 2 * time.Second
 )
 
-// admitRestoreKeys is admit for a restore of keys, whose size must be computed from the history. That needs the entries of all
+// admitRestoreKeys is admit for a restore of keys, whose size must be computed from the state. That needs the entries of all
 // earlier leaders. It may also take long, and the caller serves all requests of a follower, so it runs in its own goroutine.
 func (r *Replica) admitRestoreKeys(cmd []byte, to forward.Sink) {
 	if !r.leaderInfo.Load().Ready {

@@ -64,7 +64,7 @@ func (r *Replica) write(cmd []byte, to forward.Sink) {
 		to.Send(&forward.Reply{Outcome: forward.NotLeader})
 		return
 	}
-	if kv.OpOf(cmd) == kv.OpRestoreKeys {
+	if op := kv.OpOf(cmd); op == kv.OpRestoreKeys || op == kv.OpRevert {
 		r.admitRestoreKeys(cmd, to)
 		return
 	}
@@ -187,5 +187,5 @@ func (r *Replica) read(q kv.Query) *forward.Reply {
 // refusesLoad reports whether the leader defers a part of a restore because its store is stalled. The side disk has
 // little capacity, and client writes are more urgent.
 func (r *Replica) refusesLoad(cmd []byte) bool {
-	return len(cmd) > smallLoad && kv.OpOf(cmd) == kv.OpLoad && r.Condition().State == api.StoreStalled
+	return len(cmd) > smallLoad && (kv.OpOf(cmd) == kv.OpLoad || kv.OpOf(cmd) == kv.OpStage) && r.Condition().State == api.StoreStalled
 }

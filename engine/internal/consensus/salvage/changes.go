@@ -33,6 +33,14 @@ func changesOf(entry uint64, data []byte) ([]Change, error) {
 		switch c.Op {
 		case kv.OpPut, kv.OpCAS, kv.OpDelete, kv.OpDeleteCAS, kv.OpDeleteTree, kv.OpLock, kv.OpUnlock, kv.OpRestoreKeys:
 			add(c.Op.String(), c.Key, false)
+		case kv.OpStage, kv.OpRevert:
+			r, _ := c.Revert() // DecodeBatch has validated it
+			for _, e := range r.Edits {
+				add(c.Op.String(), string(e.Key), false)
+			}
+			if c.Op == kv.OpRevert && r.Stage != "" {
+				add(c.Op.String(), "", false)
+			}
 		case kv.OpSwitch:
 			add("restore-snapshot", "", true)
 		case kv.OpSettings:

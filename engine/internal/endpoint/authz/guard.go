@@ -151,7 +151,9 @@ func (g *Guard) Apply(ctx context.Context, partition string, cmd kv.Command) (kv
 		return kv.Result{}, err
 	}
 	res, err := g.applyAs(ctx, id, partition, cmd)
-	relay.SetFinal(ctx, err == nil)
+	if cmd.Op != kv.OpStage { // an earlier attempt may have committed another stage
+		relay.SetFinal(ctx, err == nil)
+	}
 	g.attribute(ctx, partition, &cmd, &res)
 	if err == nil && id != nil && cmd.HasTxn() {
 		res.Message = string(filterTxnResult(ctx, id, []byte(res.Message)))
@@ -194,6 +196,8 @@ func (g *Guard) mayApply(ctx context.Context, id *acl.Identity, partition string
 		return nil
 	case cmd.Op == kv.OpPurge, cmd.Op == kv.OpRestoreKeys:
 		return mayChangeHistory(id, cmd)
+	case cmd.Op == kv.OpStage, cmd.Op == kv.OpRevert:
+		return mayRevert(id, cmd)
 	case cmd.Op == kv.OpSettings:
 		for name := range cmd.Settings {
 			if strings.HasPrefix(name, kv.SettingsOfACL) {

@@ -49,12 +49,18 @@ const maxHistoryLag = 5 * time.Second
 
 // History returns a history, of which the caller may use only the part about keys.
 func (g *Guard) History(ctx context.Context, partition string, keys kv.KeySpan, c contract.Consistency) (kv.History, contract.Meta, error) {
+	return g.history(ctx, partition, keys, c, func(id *acl.Identity) error { return mayUseHistory(id, keys, acl.Read) })
+}
+
+func (g *Guard) history(
+	ctx context.Context, partition string, keys kv.KeySpan, c contract.Consistency, permit func(*acl.Identity) error,
+) (kv.History, contract.Meta, error) {
 	authorize := func() error {
 		id, err := g.reader(ctx, c)
 		if err != nil {
 			return err
 		}
-		return mayUseHistory(id, keys, acl.Read)
+		return permit(id)
 	}
 	if err := cmp.Or(g.node.Require(request.Keyspace), authorize()); err != nil {
 		return kv.History{}, contract.Meta{}, err

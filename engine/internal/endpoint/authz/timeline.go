@@ -142,11 +142,11 @@ func mayCountKeys(id *acl.Identity, prefix string) bool {
 }
 
 // RecordRestore records that the caller has restored keys under a prefix. source completes the summary, as in "from a backup".
-func (g *Guard) RecordRestore(ctx context.Context, partition, prefix string, keys int64, source string) {
+func (g *Guard) RecordRestore(ctx context.Context, partition, prefix string, keys int64, source string, change api.ChangeID) {
 	if g.node.Has(request.Timeline) {
 		g.backend.Timeline().Record(api.TimelineEvent{
 			Kind: api.TimelineRestore, Partition: cmp.Or(partition, "default"), Subject: prefix, Keys: keys, Author: new(g.timelineAuthor(ctx)),
-			Summary: fmt.Sprintf("a restore of %q %s changed %s", prefix, source, plural.Count(int(keys), "key")),
+			Summary: fmt.Sprintf("a restore of %q %s changed %s", prefix, source, plural.Count(int(keys), "key")), Change: change,
 		})
 	}
 }

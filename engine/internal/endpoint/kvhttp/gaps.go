@@ -17,7 +17,7 @@ import (
 const (
 	// maxNamedGaps is how many gaps an error names.
 	maxNamedGaps = 5
-	omitAdvice   = "with -except, or ?except in the HTTP API"
+	omitAdvice   = "with -except or -except-key, or the same parameters of the HTTP API"
 )
 
 var gapReasons = map[kv.GapCause]string{

@@ -5,11 +5,13 @@ package kvhttp
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"net/http"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -31,6 +33,7 @@ var actionNames = map[kv.Action]api.KVAction{
 	kv.ActionDelete: api.KVDelete, kv.ActionDeleteTree: api.KVDeleteTree,
 	kv.ActionSessionRelease: api.KVSessionRelease, kv.ActionSessionDelete: api.KVSessionDelete,
 	kv.ActionRestoreSet: api.KVRestoreSet, kv.ActionRestoreDelete: api.KVRestoreDelete, kv.ActionSwitch: api.KVSnapshot,
+	kv.ActionRestoreMany: api.KVRestoreMany,
 }
 
 // History serves /v1/kv-history/<key>.
@@ -60,7 +63,8 @@ func (e *Endpoints) History(w http.ResponseWriter, r *http.Request, p *request.P
 	if err != nil {
 		return err
 	}
-	onlyDeletions := r.URL.Query().Has("deletions")
+	query := r.URL.Query()
+	onlyDeletions := query.Has("deletions")
 	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
 		out := api.KVHistory{Revisions: []api.KVRevision{}, Since: history.Usage().Start, Excluded: history.Excludes(keys)}
 		pace := pacer{work: work}
@@ -75,7 +79,15 @@ func (e *Endpoints) History(w http.ResponseWriter, r *http.Request, p *request.P
 				out.Next = last.String()
 				break
 			}
-			out.Revisions, last = append(out.Revisions, revisionOf(&one)), position
+			revision := revisionOf(&one)
+			if query.Has("lines") {
+				revision.Lines = pace.lines(revision.Before, revision.After)
+			}
+			out.Revisions, last = append(out.Revisions, revision), position
+		}
+		out.CanUndo = history.Level() >= kv.OpRevert.Level()
+		if query.Has("latest-deletion") {
+			out.LatestDeletion = latestDeletion(history, keys, p.Partition, pace.step)
 		}
 		return out, cmp.Or(pace.err, work.Spend(page.bytes))
 	})
@@ -86,8 +98,7 @@ func (e *Endpoints) getAt(w http.ResponseWriter, r *http.Request, p *request.Par
 	if keys.Prefix {
 		return request.BadRequest("?at reads one key: to compare a prefix with an earlier time, use GET /v1/kv-restore")
 	}
-	now := time.Now()
-	at, err := parseRestoreTime(r.URL.Query().Get("at"), now, true)
+	when, err := parsePastTime(r)
 	if err != nil {
 		return err
 	}
@@ -95,11 +106,15 @@ func (e *Endpoints) getAt(w http.ResponseWriter, r *http.Request, p *request.Par
 	if err != nil {
 		return err
 	}
-	if err := checkPast(at, now, history); err != nil {
+	if err := when.checkPast(history); err != nil {
 		return err
 	}
 	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
 		pace := pacer{work: work}
+		if err := e.checkClocks(when, history, keys, pace.step); err != nil {
+			return nil, cmp.Or(pace.err, err)
+		}
+		at := when.at
 		version, covered := history.VersionAt(keys.Key, at, pace.step)
 		if !covered {
 			refusal := gapError(history, kv.RestorePoint{Keys: keys, At: at}, pace.step)
@@ -125,9 +140,13 @@ func (e *Endpoints) history(w http.ResponseWriter, r *http.Request, p *request.P
 	if !history.Enabled() {
 		return kv.History{}, errHistoryOff
 	}
+	writeHistoryMeta(w, m, p)
+	return history, nil
+}
+
+func writeHistoryMeta(w http.ResponseWriter, m contract.Meta, p *request.Params) {
 	request.WriteMeta(w.Header(), 0, m, p.Consistency())
 	delete(w.Header(), "X-Consul-Index") // these reads cannot block
-	return history, nil
 }
 
 // A pacer makes a read of the history take turns.
@@ -136,9 +155,19 @@ type pacer struct {
 	err  error
 }
 
-func (p *pacer) step() bool {
+// paced runs a read of the history outside a response.
+func paced[T any](ctx context.Context, read func(kv.Pace) (T, error)) (T, error) {
+	pace := pacer{work: cpugate.Begin(ctx)}
+	defer pace.work.Done()
+	out, err := read(pace.step)
+	return out, cmp.Or(pace.err, err)
+}
+
+func (p *pacer) step() bool { return p.spend(historyStep) }
+
+func (p *pacer) spend(effort int) bool {
 	if p.err == nil {
-		p.err = p.work.Spend(historyStep)
+		p.err = p.work.Spend(effort)
 	}
 	return p.err == nil
 }

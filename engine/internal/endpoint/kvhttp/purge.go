@@ -55,8 +55,14 @@ func (e *Endpoints) surveyPurge(ctx context.Context, p *request.Params, keys kv.
 	}
 	meant := asPath(keys)
 	if meant == keys && !keys.Prefix && out.Changes == 0 {
-		version, known := history.VersionAt(keys.Key, history.Usage().Start, kv.Unpaced)
-		if known && version == nil { // no such key has existed or been purged
+		unused, err := paced(ctx, func(pace kv.Pace) (bool, error) {
+			version, known := history.VersionAt(keys.Key, history.Usage().Start, pace)
+			return known && version == nil, nil
+		})
+		if err != nil {
+			return out, err
+		}
+		if unused { // no such key has existed or been purged
 			meant = kv.KeySpan{Key: keys.Key + "/", Prefix: true}
 		}
 	}

@@ -47,6 +47,8 @@ type Node struct {
 	Usage *usage.Meter
 	// Pool returns the gossip pool, or nil while the node does not gossip.
 	Pool func() *gossip.Pool
+	// ClockProblem reports a clock that differs from those of the other servers. It may be nil.
+	ClockProblem func() *api.Problem
 	// Joins is true on a node that starts to gossip once it has joined a cluster.
 	Joins bool
 

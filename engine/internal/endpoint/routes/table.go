@@ -87,7 +87,9 @@ func (e Endpoints) table() []route {
 		// A server calls kv.KV directly, which saves an allocation.
 		{kvPath, "GET,PUT,DELETE", kv.FromView, authz.PerKey, authz.AwaitNever, clusterData | routeattr.Fast | routeattr.KV | routeattr.View, nil},
 		{"/v1/kv-history/", "GET,DELETE", kv.History, authz.HistoryRight, authz.AwaitNever, clusterData, actions{"DELETE": "kv.purge_history"}},
-		{"/v1/kv-restore/", "GET,PUT", kv.Restore, authz.HistoryRight, authz.AwaitNever, clusterData, actions{"PUT": "kv.restore"}},
+		{"/v1/kv-restore/", "GET,PUT", kv.Restore, authz.HistoryRight, authz.AwaitNever, clusterData | routeattr.Lengthy, actions{"PUT": "kv.restore"}},
+		{"/v1/kv-undo/", "GET,PUT", kv.Undo, authz.UndoRight, authz.AwaitNever, clusterData | routeattr.Lengthy, actions{"PUT": "kv.undo"}},
+		{"/v1/kv-edit/", "PUT", kv.Edit, authz.UndoRight, authz.AwaitNever, clusterData, actions{"PUT": "kv.edit"}},
 
 		{"/v1/status/leader", "GET", operator.StatusLeader, authz.Public, authz.AwaitNever, monitoring | routeattr.Fast | routeattr.AnyDefaultPolicy, nil},
 		{"/v1/status/peers", "GET", operator.StatusPeers, authz.Public, authz.AwaitNever, monitoring | routeattr.Fast | routeattr.AnyDefaultPolicy, nil},

@@ -18,6 +18,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/aclhttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
@@ -72,7 +73,8 @@ type Config struct {
 	Usage               *usage.Meter
 	Explainer           explainhttp.Explainer
 
-	// WAN and ConsulValues are as in request.Node.
+	// These are as in request.Node.
+	ClockProblem      func() *api.Problem
 	WAN, ConsulValues bool
 	// Wrap, if set, puts a handler in front of admission and the routes. It receives this configuration.
 	Wrap func(*Config, http.Handler) http.Handler
@@ -171,6 +173,7 @@ func newNode(cfg *Config) *request.Node {
 		Datacenters:  cfg.Datacenters,
 		WAN:          cfg.WAN,
 		ConsulValues: cfg.ConsulValues,
+		ClockProblem: cfg.ClockProblem,
 		Relays:       cfg.Relay != nil,
 		Times:        cfg.Times.WithDefaults(),
 		Stopping:     cfg.Stopping,

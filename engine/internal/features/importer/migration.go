@@ -78,7 +78,7 @@ func (mig *Migration) Hooks() feature.Hooks {
 // admit refuses writes of keys that a lagging server forwards. The migration would mistake them for its own.
 func (mig *Migration) admit(cmd []byte) ([]byte, *kv.Result, error) {
 	switch kv.OpOf(cmd) {
-	case kv.OpPut, kv.OpCAS, kv.OpDelete, kv.OpDeleteCAS, kv.OpDeleteTree, kv.OpLock, kv.OpUnlock, kv.OpTxn, kv.OpSwitch, kv.OpRestoreKeys:
+	case kv.OpPut, kv.OpCAS, kv.OpDelete, kv.OpDeleteCAS, kv.OpDeleteTree, kv.OpLock, kv.OpUnlock, kv.OpTxn, kv.OpSwitch, kv.OpRestoreKeys, kv.OpRevert:
 		if err := mig.Err(); err != nil {
 			return nil, nil, err
 		}

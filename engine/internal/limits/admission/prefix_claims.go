@@ -77,8 +77,11 @@ type PrefixUse struct {
 // Check is the first step of a leader's decision on an encoded command. It returns an error that wraps ErrQuota if the total
 // quota refuses it. Otherwise it returns the command's claim for Try, or nil if no quota of a prefix matches its keys.
 func (c *Claims) Check(cmd []byte) (*Claim, error) {
-	if kv.OpOf(cmd) == kv.OpRestoreKeys {
+	switch kv.OpOf(cmd) {
+	case kv.OpRestoreKeys, kv.OpRevert:
 		return c.checkRestoreKeys(cmd)
+	case kv.OpStage:
+		return nil, c.checkStage(cmd)
 	}
 	if err := c.quota.checkTotal(c.state, cmd); err != nil {
 		return nil, err
@@ -100,7 +103,7 @@ func (c *Claims) Check(cmd []byte) (*Claim, error) {
 // add records the size of a key after the write, under each quota that matches the key. See prefixShare for shrinks.
 func (claim *Claim) add(quotas []prefixQuota, key []byte, size int64, shrinks bool) {
 	for _, q := range quotas {
-		if len(key) < len(q.prefix) || string(key[:len(q.prefix)]) != q.prefix {
+		if !q.matches(key) {
 			continue
 		}
 		share := claim.shareOf(q)
@@ -115,6 +118,10 @@ func (claim *Claim) add(quotas []prefixQuota, key []byte, size int64, shrinks bo
 		}
 		share.shrinks[name] = true
 	}
+}
+
+func (q prefixQuota) matches(key []byte) bool {
+	return len(key) >= len(q.prefix) && string(key[:len(q.prefix)]) == q.prefix
 }
 
 // shareOf returns the claim's share under a quota, and creates it if necessary.

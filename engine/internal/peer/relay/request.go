@@ -27,6 +27,8 @@ const (
 	minKept = 4 << 10
 	// assumedWait bounds a blocking query without ?wait, whose default only the server knows.
 	assumedWait = 10 * time.Minute
+	// lengthyWork is the additional time of a routeattr.Lengthy request.
+	lengthyWork = 4 * time.Minute
 )
 
 // hopHeaders are not relayed. HTTP/2 refuses some of them, and the last two would let http.Transport repeat a write.
@@ -141,6 +143,9 @@ func (q *request) to(ctx context.Context, server string) *http.Request {
 // timeout is how long a healthy server may take to begin its response. It catches the loss of a single connection, which probes miss.
 func (q *request) timeout(window time.Duration) time.Duration {
 	d := 2*window + 5*time.Second // a server may wait for a leader twice: to check the token, and to serve the request
+	if q.traits.Has(routeattr.Lengthy) {
+		d += lengthyWork
+	}
 	if q.blocking {
 		wait := cmp.Or(q.wait, assumedWait)
 		d += wait + wait/16 // servers add jitter

@@ -90,6 +90,9 @@ func (f *Frontend) withCommon(cfg wiring.Config, anyHost bool) wiring.Config {
 	cfg.Usage = f.usage
 	cfg.ConsulValues = o.ConsulValues
 	cfg.Explainer = f
+	if f.mux != nil {
+		cfg.ClockProblem = f.mux.ClockProblem
+	}
 	cfg.Diagnostics = f.support
 	return cfg
 }

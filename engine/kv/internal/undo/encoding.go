@@ -21,6 +21,7 @@ import (
 //	4 key     version                                                                    in order, after their sweep
 //	5 author  str accessor │ str node │ str description │ str address                    before its first record
 //	6 record  like 3, with uv number in place of accessor and node
+//	7 batched version │ 1 deleted                                                        like 4, from level 16
 //
 // An author with a description or an address, which exist from level 16, is written once. Such authors are numbered from 0.
 //
@@ -35,6 +36,7 @@ const (
 	partAuthor = 5
 	// partNumberedRecord has the number of its author.
 	partNumberedRecord = 6
+	partBatched        = 7
 )
 
 // Append appends the encoding of the policy.
@@ -160,6 +162,10 @@ func (e *encoder) record(r *Record) {
 	for i := range r.Sweep.Keys {
 		e.part(r.Sweep.Keys[i].append(append(e.b, partKey)))
 	}
+	r.expand(Span{Prefix: true}, func(one *Record) bool {
+		e.part(wire.AppendBool(one.append(append(e.b, partBatched)), one.Action.Deletes()))
+		return !e.stopped
+	})
 }
 
 // A Decoder builds a log from its parts. The zero value is ready for use.
@@ -189,7 +195,11 @@ func (d *Decoder) Read(r *wire.Reader) {
 		valid = author.extended()
 	case (kind == partRecord || kind == partNumberedRecord) && len(d.path) > 0:
 		valid = d.readRecord(r, kind)
-	case kind == partKey && d.sweep != nil:
+	case kind == partBatched && d.sweep != nil && d.sweep.Action.batched():
+		v := readVersion(r)
+		d.sweep.Sweep.Batch.Add(v, r.Bool())
+		valid = bytes.HasPrefix(v.Key, d.sweep.Key)
+	case kind == partKey && d.sweep != nil && !d.sweep.Action.batched():
 		v, s := readVersion(r), d.sweep.Sweep
 		valid = bytes.HasPrefix(v.Key, d.sweep.Key) && (len(s.Keys) == 0 || bytes.Compare(s.Keys[len(s.Keys)-1].Key, v.Key) < 0)
 		s.Keys = append(s.Keys, v)
@@ -246,7 +256,7 @@ func (d *Decoder) readRecord(r *wire.Reader, kind byte) bool {
 	n := d.path[len(d.path)-1]
 	ordered := len(n.records) == 0 || compareRecords(n.records[len(n.records)-1], one) < 0
 	n.records = append(n.records, one)
-	return ordered && one.Time > 0 && one.Action >= Set && one.Action <= Switch && n.takes(one)
+	return ordered && one.Time > 0 && one.Action >= Set && one.Action <= RestoreMany && n.takes(one)
 }
 
 // Log returns the result, or nil if no part was read.

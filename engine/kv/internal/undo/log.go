@@ -105,8 +105,11 @@ func (l *Log) Add(r *Record, live int64) {
 	if s := r.Sweep; s != nil {
 		s.Since = l.lastChange(r.Span())
 		s.measure()
-		if r.bytes() > deletionsShare(l.Limit(live)) { // it would displace all others, and then be evicted itself
+		if !l.Keeps(r.Action, r.bytes(), live) {
 			r.Sweep = &Sweep{Since: s.Since, Omitted: true}
+			if r.Action.batched() { // Gaps looks for omitted keys among the deletions
+				r.Action = RestoreMany
+			}
 		}
 	}
 	if r.Action.Deletes() {
@@ -122,6 +125,11 @@ func (l *Log) Add(r *Record, live int64) {
 	n.records = append(n.records, r)
 	n.bytes += r.bytes()
 	l.recent.root = n
+}
+
+// Keeps reports whether the record of a prefix keeps its keys. A larger one would displace all others, and then be evicted itself.
+func (l *Log) Keeps(a Action, bytes, live int64) bool {
+	return bytes <= deletionsShare(l.Limit(live)) && (a.Deletes() || bytes <= l.writesShare())
 }
 
 // sortRecent moves the recent writes to their tree.
@@ -214,9 +222,10 @@ func without(records []*Record, span Span) (kept []*Record) {
 	for _, r := range records {
 		switch {
 		case span.Contains(r.Span()):
-		case r.Sweep != nil && len(r.Sweep.In(span)) > 0:
+		case r.Sweep != nil && (len(r.Sweep.In(span)) > 0 || r.Sweep.Batch.Has(span.Key)):
 			next, sweep := *r, *r.Sweep
 			sweep.Keys = slices.Clone(slices.DeleteFunc(slices.Clone(sweep.Keys), func(v Version) bool { return span.Has(v.Key) }))
+			sweep.Batch.Remove(span)
 			sweep.measure()
 			next.Sweep = &sweep
 			kept = append(kept, &next)

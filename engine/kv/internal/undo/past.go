@@ -36,18 +36,24 @@ func recordsAfter(records []*Record, at uint64) []*Record {
 
 // After returns the records of a span that follow a time, oldest first.
 func (l *Log) After(span Span, at uint64, pace Pace) []*Record {
+	return l.collect(span, pace, func(n *node) ([]*Record, bool) { return recordsAfter(n.records, at), n.newest > at })
+}
+
+// collect returns the records of a span that choose selects, oldest first. choose also reports whether to enter a node's children.
+func (l *Log) collect(span Span, pace Pace, choose func(*node) ([]*Record, bool)) []*Record {
 	var all []*Record
 	for _, t := range l.trees() {
 		t.root.walk(span, func(n *node) bool {
-			for _, r := range recordsAfter(n.records, at) {
-				if !pace() {
-					return false
-				}
-				if r.touches(span) {
-					all = append(all, r)
+			chosen, enter := choose(n)
+			for _, r := range chosen {
+				for one := range r.in(span) {
+					if !pace() {
+						return false
+					}
+					all = append(all, one)
 				}
 			}
-			return n.newest > at
+			return enter && pace()
 		})
 	}
 	slices.SortFunc(all, compareRecords)
@@ -95,7 +101,7 @@ func (l *Log) Gaps(q Query) []Gap {
 				case r.Sweep == nil, q.Changes:
 				case r.Sweep.Omitted:
 					note(r.Span(), Evicted, r.Time)
-				default:
+				case !r.Action.batched():
 					sweeps[string(r.Key)] = append(sweeps[string(r.Key)], r)
 				}
 			}

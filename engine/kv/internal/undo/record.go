@@ -56,10 +56,14 @@ const (
 
 	DeleteTree Action = 9
 	Switch     Action = 10 // a snapshot has replaced all keys
+
+	// These are restores of many keys, with one record for all (batch.go).
+	RestoreWrites Action = 11
+	RestoreMany   Action = 12 // it may have deleted keys
 )
 
 // Deletes reports whether the action removes keys.
-func (a Action) Deletes() bool { return a >= Delete }
+func (a Action) Deletes() bool { return a >= Delete && a != RestoreWrites }
 
 // sweeps reports whether the action applies to a prefix.
 func (a Action) sweeps() bool { return a >= DeleteTree }
@@ -81,7 +85,7 @@ type Record struct {
 	Seq         uint32
 	Time, Index uint64
 	Author      *Author
-	Sweep       *Sweep // for DeleteTree and Switch
+	Sweep       *Sweep // for the actions that apply to a prefix
 }
 
 // A Sweep is the whole content of a prefix before it was removed. It therefore gives the state of the prefix from Since until
@@ -92,6 +96,8 @@ type Sweep struct {
 	// Omitted means that the keys did not fit. Otherwise Keys has them in order.
 	Omitted bool
 	Keys    []Version
+	// Batch replaces Keys for RestoreWrites and RestoreMany. It does not give the state of the whole prefix.
+	Batch Batch
 
 	bytes int64 // of Keys
 }
@@ -105,9 +111,9 @@ func (s *Sweep) In(span Span) []Version {
 }
 
 func (s *Sweep) measure() {
-	s.bytes = 0
+	s.bytes = BatchBytes(s.Batch.ItemBytes())
 	for i := range s.Keys {
-		s.bytes += versionBytes + s.Keys[i].textBytes()
+		s.bytes += SweptBytes(&s.Keys[i])
 	}
 }
 
@@ -127,6 +133,9 @@ func (v *Version) textBytes() int64 {
 	}
 	return n + n/8
 }
+
+// SweptBytes returns the size of a version in a Sweep.
+func SweptBytes(v *Version) int64 { return versionBytes + v.textBytes() }
 
 // MinBytes returns the size of a record of a version, without its author.
 func MinBytes(v *Version) int64 { return recordBytes + v.textBytes() }

@@ -1,0 +1,88 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package authz
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net/http"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// UndoRight is the right of the routes whose keys follow from the history or from the body.
+var UndoRight = perData(func(id *acl.Identity, f *forwarded) error {
+	if f.Method == http.MethodGet && f.URL.Query().Has("forecast") {
+		return id.CheckAll(acl.Key, f.rest, acl.Write)
+	}
+	return id.Check(acl.Operator, "", acl.Read)
+})
+
+// errForeignKeys names no key, because the token may not know of it.
+var errForeignKeys = fmt.Errorf("%w: the token lacks permission 'key:write' on some keys of the change. To undo a part of it, add a prefix", acl.ErrDenied)
+
+// mayRevert authorizes a kv.OpStage or a kv.OpRevert. Only its sender knows the name of a stage.
+func mayRevert(id *acl.Identity, cmd *kv.Command) error {
+	r, err := cmd.Revert()
+	err = cmp.Or(id.Check(acl.Operator, "", acl.Read), err)
+	if err == nil && r.Guard != nil { // its refusal names a key
+		err = mayUseHistory(id, r.Guard.Keys, acl.Read)
+	}
+	for i := 0; err == nil && i < len(r.Edits); i++ {
+		err = id.Check(acl.Key, string(r.Edits[i].Key), acl.Write)
+	}
+	return err
+}
+
+// An UndoPlanner plans undos on one state, for one caller.
+type UndoPlanner struct {
+	id      *acl.Identity
+	history kv.History
+	keys    kv.KeySpan
+}
+
+// UndoPlanner returns the planner for the changes within keys.
+func (g *Guard) UndoPlanner(ctx context.Context, partition string, keys kv.KeySpan, c contract.Consistency) (p UndoPlanner, m contract.Meta, err error) {
+	p.keys = keys
+	p.history, m, err = g.history(ctx, partition, keys, c, func(id *acl.Identity) error {
+		p.id = id
+		return id.Check(acl.Operator, "", acl.Read)
+	})
+	if err == nil {
+		err = contract.RequireLevel(p.history.Level(), kv.OpRevert.Level())
+	}
+	return p, m, err
+}
+
+// Plan fails unless the caller may write all keys that would change. It removes the other names that the caller may not know.
+func (p *UndoPlanner) Plan(change api.ChangeID, pace kv.Pace) (kv.Plan, error) {
+	plan, err := p.history.PlanUndo(change, p.keys, pace)
+	if err != nil {
+		return plan, err
+	}
+	forbidden := func(key string) bool { return !pace() || !p.id.May(acl.Key, key, acl.Write) }
+	if slices.ContainsFunc(plan.Differences, func(d kv.Difference) bool { return forbidden(d.Key) }) {
+		return kv.Plan{}, errForeignKeys
+	}
+	skips, unrecorded := len(plan.Skips), len(plan.Unrecorded)
+	plan.Skips = slices.DeleteFunc(plan.Skips, func(s api.KVSkip) bool { return forbidden(s.Key) })
+	plan.Unrecorded = slices.DeleteFunc(plan.Unrecorded, func(s kv.KeySpan) bool { return forbidden(s.Key) })
+	plan.HiddenSkips, plan.HiddenUnrecorded = skips-len(plan.Skips), unrecorded-len(plan.Unrecorded)
+	return plan, nil
+}
+
+// DeletionForecast returns kv.History.KeepsDeletion for a prefix that the caller may delete.
+func (g *Guard) DeletionForecast(ctx context.Context, partition, prefix string, c contract.Consistency) (keeps func(kv.Pace) bool, _ error) {
+	permit := func(id *acl.Identity) error { return id.CheckAll(acl.Key, prefix, acl.Write) }
+	history, _, err := g.history(ctx, partition, kv.KeySpan{Key: prefix, Prefix: true}, c, permit)
+	if err != nil {
+		return nil, err
+	}
+	return func(pace kv.Pace) bool { return history.KeepsDeletion(prefix, pace) }, nil
+}

@@ -1,0 +1,100 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package kvhttp
+
+import (
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+)
+
+// Undo serves /v1/kv-undo/<key>: GET shows what PUT would do.
+func (e *Endpoints) Undo(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	ctx, query := r.Context(), r.URL.Query()
+	if r.Method == http.MethodGet && query.Has("forecast") {
+		return e.forecast(w, r, p)
+	}
+	change, err := api.ParseChangeID(query.Get("change"))
+	if err != nil {
+		return request.BadRequest("?change: %.200s", err.Error())
+	}
+	if r.Method == http.MethodPut {
+		p.Stale = false
+		authz.AuditDetail(ctx, "change", change.String())
+	}
+	undos, m, err := e.guard.UndoPlanner(ctx, p.Partition, kv.KeySpan{Key: p.Rest, Prefix: p.Recurse || p.Rest == ""}, p.Consistency())
+	if err != nil {
+		return err
+	}
+	writeHistoryMeta(w, m, p)
+	var folder string
+	makePlan := func(pace kv.Pace) (kv.Plan, error) {
+		plan, err := undos.Plan(change, pace)
+		folder = folderOf(plan.Differences)
+		return plan, undoRefusal(change, err)
+	}
+	if r.Method == http.MethodGet {
+		return writeDiff(w, r, p, makePlan)
+	}
+	done, err := e.revert(ctx, p.Partition, nil, makePlan)
+	if err != nil {
+		return err
+	}
+	return e.report(w, r, p, folder, "that undid change "+change.String(), done)
+}
+
+func undoRefusal(change api.ChangeID, err error) error {
+	switch {
+	case errors.Is(err, kv.ErrNoChange):
+		return request.Error(http.StatusConflict, fmt.Sprintf("the history of this partition has no change %v: "+
+			"it changed no key, has expired or was evicted. List the changes with holdfast kv history, or use holdfast kv restore -from-backup", change))
+	case errors.Is(err, kv.ErrSnapshotChange):
+		return request.Error(http.StatusConflict, fmt.Sprintf("change %v has replaced all data with a snapshot: to get keys back, use holdfast kv restore -at", change))
+	}
+	return err
+}
+
+// folderOf returns the folder that has all differences.
+func folderOf(all []kv.Difference) string {
+	if len(all) == 0 {
+		return ""
+	}
+	shared, last := all[0].Key, all[len(all)-1].Key
+	for !strings.HasPrefix(last, shared) {
+		shared = shared[:len(shared)-1]
+	}
+	return shared[:strings.LastIndexByte(shared, '/')+1]
+}
+
+// forecast responds with whether the recursive deletion of a prefix could be undone.
+func (e *Endpoints) forecast(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	keeps, err := e.guard.DeletionForecast(r.Context(), p.Partition, p.Rest, p.Consistency())
+	if err != nil {
+		return err
+	}
+	out, err := paced(r.Context(), func(pace kv.Pace) (api.KVForecast, error) { return api.KVForecast{Final: !keeps(pace)}, nil })
+	if err != nil {
+		return err
+	}
+	return request.WriteJSON(w, out, p.Pretty)
+}
+
+// latestDeletion returns api.KVHistory.LatestDeletion.
+func latestDeletion(history kv.History, keys kv.KeySpan, partition string, pace kv.Pace) *api.KVUndo {
+	d, found := history.LatestDeletion(keys, pace)
+	if !found {
+		return nil
+	}
+	out := &api.KVUndo{Change: d.Change, KVKeys: api.KVKeys{Recurse: true, Partition: partition}}
+	if d.Wider {
+		out.Key, out.Recurse = keys.Key, keys.Prefix
+	}
+	return out
+}
