@@ -34,6 +34,7 @@ FIND_GOOGLE_PROVIDER := $(TOOL) terraform-provider-google 7.33.0
 FIND_NOMAD           := $(TOOL) nomad 1.11.3
 FIND_PACKER          := $(TOOL) packer 1.15.1
 FIND_PROMETHEUS      := $(TOOL) prometheus 2.34.0
+FIND_VAULT           := $(TOOL) vault 1.21.4
 # $(call on_path,FIND_X ...) is a shell command that appends the directories of these programs to PATH.
 on_path = $(foreach find,$(1),program=$$($($(find))); PATH="$$PATH:$${program%/*}";)
 
@@ -231,6 +232,12 @@ testdocs: build deps terraform $(BIN)/testreport $(LATEST_RELEASE) ## run the co
 	@$(GO) build -o $(BIN)/age-keygen filippo.io/age/cmd/age-keygen
 	@$(call on_path,FIND_CONSUL FIND_PROMETHEUS) \
 	  HOLDFAST_TEST_DOCS=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -count=1 -parallel $(JOBS) -timeout 30m $(DOCS_ARGS) ./test/docs | $(REPORT)
+
+.PHONY: testundo
+testundo: terraform $(BIN)/testreport ## undo random mistakes, and deletions under Patroni, Vault and Terraform
+	@scripts/deps.sh patroni
+	@$(call on_path,FIND_VAULT) \
+	  HOLDFAST_TEST_UNDO=1 HOLDFAST_SWEEP=$(or $(SAMPLED),all) TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -count=1 -timeout 30m ./test/undo | $(REPORT)
 
 .PHONY: testvault
 testvault: ## test Vault's Consul storage backend with a token; the first build takes several minutes

@@ -5,6 +5,7 @@
 #
 #   browser     only Chromium (330 MB), for the console tests, which are skipped without it
 #   tests       software that only tests need: OpenSSH's server, systemd's tools, rpm, GnuPG and Patroni
+#   patroni     Patroni and PostgreSQL
 #   race        the C compiler that the race detector needs
 #   vm          only the tools that build and run test VMs (90 MB)
 #   containers  systemd-nspawn, nft and mmdebstrap, for the machines of the emulated cloud; starts no service
@@ -15,7 +16,7 @@
 #   resolvers   HAProxy and Unbound
 #   docs        the tools that the commands in the guides use
 #
-# On a machine with systemd, the packages of OpenSSH's server, the registry and HAProxy also start their services.
+# On a machine with systemd, the packages of OpenSSH's server, the registry, PostgreSQL and HAProxy also start their services.
 set -eu
 [ "$(id -u)" = 0 ] || exit 0
 PATH=$PATH:/usr/sbin:/sbin
@@ -35,6 +36,10 @@ elif [ "${1:-}" = tests ]; then
   need gpg-agent gpg-agent
   need patroni patroni # only its Consul client is used, not its service
   [ -e /usr/lib/python3/dist-packages/consul ] || missing+=(python3-consul)
+elif [ "${1:-}" = patroni ]; then
+  need patroni patroni
+  [ -e /usr/lib/python3/dist-packages/consul ] || missing+=(python3-consul)
+  compgen -G '/usr/lib/postgresql/*/bin/pg_ctl' >/dev/null || missing+=(postgresql)
 elif [ "${1:-}" = containers ]; then
   need systemd-nspawn systemd-container
   need nsenter util-linux

@@ -328,11 +328,11 @@ func TestKVRestoreWakesWatchesAndObeysQuotas(t *testing.T) {
 
 // deleteAndRestore deletes a prefix by mistake and gets it back, while other clients write. It returns how long it took to find the
 // deletion, show the diff and restore the keys, and the longest that another write waited meanwhile.
-func (c *Cluster) deleteAndRestore(keys int) (took, slowest time.Duration) {
+func (c *Cluster) deleteAndRestore(keys, size int, restore func(*api.Client, api.KVRevision) error) (took, slowest time.Duration) {
 	tb, ctx := c.tb, c.tb.Context()
 	tb.Helper()
 	client := c.apiClientWithToken("", c.Follower("default"))
-	value := func(i int) []byte { return fmt.Appendf(nil, "%0*d", valueBytes, i) }
+	value := func(i int) []byte { return fmt.Appendf(nil, "%0*d", size, i) }
 	for first := 0; first < keys; first += api.MaxTxnOps {
 		var ops []api.TxnOp
 		for i := first; i < min(first+api.MaxTxnOps, keys); i++ {
@@ -371,7 +371,7 @@ func (c *Cluster) deleteAndRestore(keys int) (took, slowest time.Duration) {
 	start := time.Now()
 	history, err := client.KVHistory(ctx, api.KVHistoryQuery{KVKeys: api.KVKeys{Key: "app/", Recurse: true}, Deletions: true})
 	if err == nil && len(history.Revisions) > 0 {
-		_, err = restoreKeys(tb, client, keysAt("app/", history.Revisions[0].UndoAt))
+		err = restore(client, history.Revisions[0])
 	}
 	took = time.Since(start)
 	close(restored)
@@ -392,12 +392,27 @@ func (c *Cluster) deleteAndRestore(keys int) (took, slowest time.Duration) {
 	return took, slowest
 }
 
+func (c *Cluster) rewind(client *api.Client, deletion api.KVRevision) error {
+	_, err := restoreKeys(c.tb, client, keysAt(deletion.Key, deletion.UndoAt))
+	return err
+}
+
+func (c *Cluster) undo(client *api.Client, change api.KVRevision) error {
+	u := api.KVUndo{Change: api.ChangeAt(change.Index)}
+	_, err := client.DiffUndo(c.tb.Context(), u, api.Page{Limit: 20})
+	if err == nil {
+		_, err = client.Undo(c.tb.Context(), u)
+	}
+	return err
+}
+
 // BenchmarkKVRestore has the full size.
 func TestKVRestoreKeepsOtherWrites(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
 		c.awaitKVHistory()
-		c.deleteAndRestore(5000)
+		c.deleteAndRestore(5000, valueBytes, c.rewind)
+		c.deleteAndRestore(5000, valueBytes, c.undo)
 	})
 }

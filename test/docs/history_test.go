@@ -26,7 +26,8 @@ func TestHistory(t *testing.T) {
 	ops.run("holdfast kv put payments/password secret")
 	ops.run(deletion)
 	history := ops.run("holdfast kv history -recurse -deletions payments/ 2>&1")
-	ops.replace(capture(t, restoreFromHistory.find(t).text, restoreTime), capture(t, history, restoreTime))
+	const undo = `(kv undo \d+)`
+	ops.replace(capture(t, restoreFromHistory.find(t).text, undo), capture(t, history, undo))
 	ops.follow(restoreFromHistory)
 	ops.expect("holdfast kv get payments/password", "secret")
 

@@ -61,6 +61,9 @@ func TestData(t *testing.T) {
 				s.checkUndo(t, d.servers[0])
 			}
 		}
+		if hasLevel14() && !*update {
+			checkUndoOfAChange(t, d.servers[0])
+		}
 	})
 
 	checkRestore := func(t *testing.T, file string, restore func(*deployment)) {

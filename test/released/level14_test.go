@@ -68,6 +68,22 @@ func (s dataset) checkUndo(t *testing.T, p *process) {
 	}
 }
 
+// checkUndoOfAChange raises the level, and undoes deletions that the release has recorded in a snapshot and in its log.
+func checkUndoOfAChange(t *testing.T, p *process) {
+	t.Helper()
+	p.eventually(t, "PUT", "/v1/operator/level", "")
+	for _, s := range stored {
+		history := decode[api.KVHistory](t, p.must(t, "GET", s.expand("/v1/kv-history/@/deleted?latest-deletion"), ""))
+		if history.LatestDeletion == nil {
+			t.Fatalf("dataset %s: the history has no deletion: %+v", s, history)
+		}
+		p.must(t, "PUT", "/v1/kv-undo/?change="+history.LatestDeletion.Change.String(), "")
+		if got := p.must(t, "GET", s.expand("/v1/kv/@/deleted?raw"), ""); got != s.expand("@ deleted") {
+			t.Errorf("dataset %s: the undo returned %q", s, got)
+		}
+	}
+}
+
 // level14Requests are the routes that 0.4.0 added.
 var level14Requests = []request{
 	{"GET", "/v1/kv-history/log-undo/restored", ""},

@@ -69,15 +69,19 @@ func (w *changes) run() {
 			}
 		})
 	}
-	var earlier keyState
+	var earlier, previous keyState
 	for e.think(8) {
 		e.send("write of a copied key", e.anyNode(), w.write)
-		switch now := w.list(); {
+		now := w.list()
+		switch {
 		case now.err == nil && e.oneIn(6):
 			earlier = now
 		case earlier.list && e.oneIn(6):
 			w.restore(earlier)
+		case previous.list && previous.err == nil && now.err == nil && now.index > previous.index && e.oneIn(4):
+			w.undo(previous, now)
 		}
+		previous = now
 	}
 }
 

@@ -12,11 +12,12 @@ import (
 )
 
 // restoreRefused are the ways in which a restore of keys may fail without an effect: the history is off in an upgraded cluster, it
-// has given way to a full disk, or a late write has overtaken the diff.
+// has given way to a full disk, a late write has overtaken the diff, or the change that dates the restore is gone while a clock is wrong.
 var restoreRefused = []allowedError{
 	{http.StatusConflict, "the history of keys is disabled", rejected},
 	{http.StatusConflict, "the history does not cover", rejected},
 	{http.StatusConflict, "has changed since the diff", rejected},
+	{http.StatusConflict, "a clock is or was wrong", rejected},
 }
 
 // restore returns the keys to the time of an earlier list. A list at the index of the restore must then have the same keys.

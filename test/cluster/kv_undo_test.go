@@ -1,0 +1,105 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"fmt"
+	"net/http"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+)
+
+// The values are large, so that the undo is staged. It passes through a client node, which gives a request one number.
+func TestKVUndoObeysPermissionsAndQuotas(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
+			gossiping(cfg)
+			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+		}})
+		c.awaitKVHistory()
+		a, web := c.Node("a"), c.client("web", "a")
+		c.awaitResponse(web, "/v1/acl/token/self"+asRoot, "AccessorID")
+		const operator, writer = "00000000-0000-4000-8000-000000000100", "00000000-0000-4000-8000-000000000101"
+		for secret, rule := range map[string]string{operator: `operator = \"read\"`, writer: ""} {
+			c.expectResponse(a, "PUT /v1/acl/policy"+asRoot, fmt.Sprintf(`{"Name": "p%s", "Rules": "key_prefix \"app/\" { policy = \"write\" }\n%s"}`, secret, rule), http.StatusOK, "")
+			c.expectResponse(a, "PUT /v1/acl/token"+asRoot, fmt.Sprintf(`{"SecretID": %q, "Policies": [{"Name": "p%[1]s"}]}`, secret), http.StatusOK, "")
+		}
+		for _, key := range []string{"app/1", "app/2", "hidden"} {
+			c.Put("a", key, strings.Repeat("v", 200<<10))
+		}
+		res, err := a.Apply(t.Context(), "default", kv.Command{Op: kv.OpDeleteTree})
+		if err != nil {
+			t.Fatal(err)
+		}
+		undo := fmt.Sprint("?recurse&change=", res.Index, "&token=")
+		for _, method := range []string{"GET", "PUT"} {
+			c.expectResponse(web, method+" /v1/kv-undo/app/"+undo+writer, "", http.StatusForbidden, "operator")
+			c.expectResponse(web, method+" /v1/kv-undo/"+undo+operator, "", http.StatusForbidden, "some keys of the change")
+		}
+		c.expectResponse(web, "PUT /v1/kv-edit/?recurse&at=2000-01-01T00:00:00Z&token="+operator, `{"Edits": [{"Key": "hidden"}]}`, http.StatusForbidden, "key:write")
+		c.expectResponse(web, "GET /v1/kv-undo/?forecast&token="+writer, "", http.StatusForbidden, "key:write")
+		c.expectResponse(web, "GET /v1/kv-undo/app/?forecast&token="+writer, "", http.StatusOK, `"Final":false`)
+
+		c.Put("a", "hidden", "newer")
+		quota := func(size string) {
+			c.expectResponse(a, "PUT /v1/operator/settings"+asRoot, fmt.Sprintf(`{"settings": {"%sapp/": %q}}`, settings.PrefixQuota, size), http.StatusOK, "")
+		}
+		quota("300KiB")
+		c.expectResponse(web, "PUT /v1/kv-undo/"+undo+operator, "", http.StatusInsufficientStorage, "quota")
+		c.expectResponse(web, "GET /v1/kv/app/"+asRoot+"&keys", "", http.StatusNotFound, "")
+		quota("500KiB")
+		c.expectResponse(web, "PUT /v1/kv-undo/"+undo+operator, "", http.StatusOK, `"Omitted":{"Skipped":1,"Unchanged":0,`)
+		c.expectResponse(web, "GET /v1/kv/app/"+asRoot+"&keys", "", http.StatusOK, `["app/1","app/2"]`)
+	})
+}
+
+func TestKVRestoreRefusesTimesUnderClockSkew(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		var wrong atomic.Value // the name of the server whose clock is ahead
+		c := New(t, Options{Configure: func(cfg *node.Config) {
+			name := cfg.Node
+			cfg.TimeOfDay = func() time.Time {
+				if wrong.Load() == name {
+					return time.Now().Add(2 * time.Hour)
+				}
+				return time.Now()
+			}
+		}})
+		c.awaitKVHistory()
+		leader, follower := c.Leader("default"), c.Follower("default")
+		wrong.Store(follower)
+		time.Sleep(time.Minute) // virtual time
+		c.expectResponse(c.Node(follower), "GET /v1/kv-restore/k?at=1s", "", http.StatusConflict, "the clock differs")
+		c.expectResponse(c.Node(leader), "GET /v1/kv-restore/k?at=1+second+ago", "", http.StatusOK, "")
+
+		wrong.Store(leader)
+		c.Put(leader, "other", "")
+		wrong.Store("")
+		c.Put(leader, "k", "good")
+		time.Sleep(time.Minute)
+		c.Put(leader, "k", "bad")
+		for _, path := range []string{"kv-restore/k?at=6s", "kv-history/k?at=6s", "kv-restore/k?at=" + time.Now().UTC().Format(time.RFC3339)} {
+			c.expectResponse(c.Node(leader), "GET /v1/"+path, "", http.StatusConflict, "a clock is or was wrong")
+		}
+		client := c.apiClientWithToken("", follower)
+		history, err := client.KVHistory(t.Context(), api.KVHistoryQuery{KVKeys: api.KVKeys{Key: "k"}})
+		if err == nil {
+			err = c.rewind(client, history.Revisions[0])
+		}
+		if got := valuesOf(t, client, "k")["k"]; got != "good" {
+			t.Errorf("a restore to a listed time gives %q, %v", got, err)
+		}
+	})
+}
