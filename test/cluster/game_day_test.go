@@ -222,3 +222,22 @@ func TestSettingsAndEventsHideNames(t *testing.T) {
 		g.hides(jobSecret, appToken)
 	})
 }
+
+func TestEventOffersNoUndoWithoutItsHistory(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1})
+		a := c.Node("a")
+		c.awaitResponse(a, "/_status/stores", "kv_history")
+		c.Put("a", "app/k", "v")
+		c.expectResponse(a, "DELETE /v1/kv/app/?recurse", "", http.StatusOK, "")
+		c.awaitEvent(a, "", `"kind":"deletion"`, `"change"`)
+		for _, enabled := range []string{"false", "true"} {
+			c.set(settings.History, enabled)
+			time.Sleep(2 * time.Second) // virtual time, in which the leader passes it on
+			if e := c.awaitEvent(a, "", `"kind":"deletion"`); !e.Change.IsZero() {
+				t.Errorf("after the setting became %s: %+v", enabled, e)
+			}
+		}
+	})
+}

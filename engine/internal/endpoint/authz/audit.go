@@ -108,12 +108,21 @@ func sourceOf(r *http.Request) []string {
 
 // An auditEntry is the line of an action in progress. Only the goroutine of its request uses it.
 type auditEntry struct {
+	action  string
 	details []string // alternating keys and values
 	failure error    // that the handler has already responded with
 	secret  bool     // the path ends with the secret of a token
 }
 
 type auditEntryKey struct{}
+
+// actionOf returns the administrative action of a request, or the empty string.
+func actionOf(ctx context.Context) string {
+	if e, ok := ctx.Value(auditEntryKey{}).(*auditEntry); ok {
+		return e.action
+	}
+	return ""
+}
 
 // AuditDetail adds a field to the audit line of the request, if it has one. The value must not be a secret.
 func AuditDetail(ctx context.Context, key, value string) {
@@ -171,7 +180,7 @@ func (g *Guard) Audited(action string, needs Right, serve request.Handler, w htt
 			fields = append(fields, name, cmp.Or(query.Get(name), "true"))
 		}
 	}
-	entry, err := &auditEntry{}, errAborted // err stays errAborted if the handler panics
+	entry, err := &auditEntry{action: action}, errAborted // err stays errAborted if the handler panics
 	defer func() {
 		fields = append(fields, entry.details...)
 		if entry.secret {

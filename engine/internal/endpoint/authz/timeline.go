@@ -145,6 +145,8 @@ func mayCountKeys(id *acl.Identity, prefix string) bool {
 func (g *Guard) RecordRestore(ctx context.Context, partition, prefix string, keys int64, source string, change api.ChangeID) {
 	if g.node.Has(request.Timeline) {
 		g.backend.Timeline().Record(api.TimelineEvent{
+			Action: actionOf(ctx),
+
 			Kind: api.TimelineRestore, Partition: cmp.Or(partition, "default"), Subject: prefix, Keys: keys, Author: new(g.timelineAuthor(ctx)),
 			Summary: fmt.Sprintf("a restore of %q %s changed %s", prefix, source, plural.Count(int(keys), "key")), Change: change,
 		})

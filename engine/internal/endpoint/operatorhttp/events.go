@@ -24,7 +24,25 @@ func (e *Endpoints) Events(w http.ResponseWriter, r *http.Request, p *request.Pa
 	if err != nil {
 		return err
 	}
+	report := e.cfg.Backend.Stores()
+	dropLostChanges(timeline.Events, report.Partitions(), time.Now())
 	return request.WriteJSON(w, timeline, p.Pretty)
+}
+
+// dropLostChanges withdraws the undo of the events that have outlived the history of keys. A start in the future comes from
+// a wrong clock, and proves nothing.
+func dropLostChanges(events []api.TimelineEvent, partitions []api.Partition, now time.Time) {
+	histories := map[string]*api.KVHistoryStatus{}
+	for _, p := range partitions {
+		histories[p.Name] = p.KVHistory
+	}
+	for i := range events {
+		e := &events[i]
+		h := histories[e.Partition]
+		if h == nil || e.At.Before(h.Since) && !h.Since.After(now) {
+			e.Change = api.ChangeID{}
+		}
+	}
 }
 
 func parseTimelineQuery(v url.Values) (q api.TimelineQuery, err error) {
