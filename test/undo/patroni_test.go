@@ -33,7 +33,7 @@ func (s *site) startMember(name, token string) member {
 	s.must(err)
 	s.t.Cleanup(func() { _ = os.RemoveAll(dir) })
 	unprivileged := func(program string, args ...string) *exec.Cmd {
-		cmd := exec.Command(program, args...) //nolint:noctx // it also runs in a cleanup
+		cmd := exec.Command(program, args...) // without a context, because it also runs in a cleanup
 		cmd.Dir, cmd.Env = dir, []string{"HOME=" + dir, "PATH=/usr/bin:/bin"}
 		if os.Getuid() == 0 { // PostgreSQL refuses root
 			const nobody = 65534
