@@ -11,54 +11,68 @@ import (
 )
 
 var (
-	describeCluster = toRun(guide("tutorial"), "cat > cluster.hcl")
-	startCluster    = toRun(guide("tutorial"), "Applied. The cluster")
-	selectNode      = toRun(guide("tutorial"), "export HOLDFAST_HTTP_ADDR")
-	writeKeys       = toRun(guide("tutorial"), "kv put payments/url")
-	stallDisk       = toRun(guide("tutorial"), "drill stall")
-	deletePrefix    = toRun(guide("tutorial"), "kv delete")
-	undoDeletion    = toRun(guide("tutorial"), "$ holdfast kv restore")
-	planBackend     = toRun(guide("tutorial"), "cluster plan")
-	applyBackend    = toRun(guide("tutorial"), "cluster status")
-	destroyCluster  = toRun(guide("tutorial"), "cluster destroy")
+	describeCluster   = toRun(guide("tutorial"), "cat > cluster.hcl")
+	startCluster      = toRun(guide("tutorial"), "nodes a, b, c: create,")
+	selectNode        = toRun(guide("tutorial"), "export HOLDFAST_HTTP_ADDR")
+	stallWithoutSides = toRun(guide("tutorial"), "Log failover: disabled")
+	describeSides     = toRun(guide("tutorial"), "cat >> cluster.hcl")
+	addSides          = toRun(guide("tutorial"), "restart engine")
+	stallWithSides    = toRun(guide("tutorial"), "Log failover: side-disk")
+	registerWeb       = toRun(guide("tutorial"), "services register")
+	explainWeb        = toRun(guide("tutorial"), "holdfast explain")
+	deletePrefix      = toRun(guide("tutorial"), "kv delete")
+	undoDeletion      = toRun(guide("tutorial"), "$ holdfast kv undo")
+	destroyCluster    = toRun(guide("tutorial"), "cluster destroy")
 )
 
 const (
-	addressOfA  = `http://127\.0\.\d+\.1:8500`
-	restoreTime = `kv restore -at (\S+)`
+	addressOfA  = `http://(127\.0\.\d+\.1):8500`
+	advisedUndo = `holdfast kv undo .*`
 )
 
-// TestTutorial follows the tutorial. It replaces only what a reader copies from earlier output: an address and a time.
-// Without root it skips the stall, as the tutorial says.
+// stall runs a drill, whose output must match the patterns. Without root it must fail, as the tutorial says.
+func (s *shell) stall(drill ref, patterns ...string) {
+	s.t.Helper()
+	s.until("holdfast status -check")
+	if os.Geteuid() != 0 {
+		s.fails(s.commands(drill)[0])
+		return
+	}
+	out := s.follow(drill)
+	for _, pattern := range patterns {
+		capture(s.t, out, pattern)
+	}
+}
+
+// TestTutorial follows the tutorial. It replaces only what a reader copies from earlier output: an address and a command.
 func TestTutorial(t *testing.T) {
 	t.Parallel()
-	s := newShell(t)
+	s := newShell(t, "dig")
 	s.answer = "yes"
 	s.follow(describeCluster)
 	t.Cleanup(func() { s.run("test ! -e data || holdfast cluster destroy -auto-approve cluster.hcl") })
 	applied := s.follow(startCluster)
 	s.replace(capture(t, selectNode.find(t).text, addressOfA), capture(t, applied, addressOfA))
 	capture(t, s.follow(selectNode), `health: `)
-	s.until("holdfast status -check")
-	capture(t, s.follow(writeKeys), `(?m)^https://pay\.example$`)
 
-	if os.Geteuid() == 0 {
-		drill := s.follow(stallDisk)
-		capture(t, drill, `HANGS .* secondary`)
-		capture(t, drill, `during the stall +\d+ +0 `) // no errors
-		s.until("holdfast events -kind stall | grep 'its data disk hangs'")
-	} else {
-		s.fails(s.commands(stallDisk)[0])
-	}
+	s.stall(stallWithoutSides, `HANGS +0 `) // a second without writes
+	s.follow(describeSides)
+	capture(t, s.follow(addSides), `nodes a, b, c: restart engine`)
+	s.stall(stallWithSides, `HANGS +[1-9].* secondary +secondary +secondary`, `during the stall +\d+ +0 `) // no errors
+
+	const instance = "192.0.2.10" // only registered, and never contacted
+	s.replace(instance, instance)
+	register := s.commands(registerWeb)
+	s.run(register[0])
+	s.until(prints(register[1], "^"+instance+"$"))
+	s.follow(explainWeb)
+	s.until(prints(s.commands(explainWeb)[1], "in maintenance mode"))
 
 	capture(t, s.follow(deletePrefix), `delete-tree .* "payments/" \(2 keys\)`)
 	s.fails("holdfast kv get payments/url")
 	history := s.run("holdfast kv history -recurse -deletions payments/ 2>&1") // the hint is on standard error
-	s.replace(capture(t, undoDeletion.find(t).text, restoreTime), capture(t, history, restoreTime))
-	capture(t, s.follow(undoDeletion), `orders/1:paid\npayments/timeout:30s\npayments/url:https://pay\.example$`)
-
-	capture(t, s.follow(planBackend), `nodes a, b, c: convert its log from wal to boltdb`)
-	capture(t, s.follow(applyBackend), `(?s)(running +\w+ +boltdb .*){3}https://pay\.example$`)
+	s.replace(capture(t, undoDeletion.find(t).text, advisedUndo), capture(t, history, advisedUndo))
+	capture(t, s.follow(undoDeletion), `payments/currency:EUR\npayments/timeout:30s\npayments/url:https://pay\.example$`)
 
 	s.answer = "tutorial"
 	s.follow(destroyCluster)
