@@ -31,7 +31,7 @@ func TestBrowserTimeline(t *testing.T) {
 			p.shows("A recursive deletion of " + strconv.Quote(markup) + " removed 1 key.")
 			p.shows("through node web-1")
 			p.shows(markup)
-			p.until(`document.querySelector("td time")?.textContent.endsWith("Z")`)
+			p.until(`document.querySelector("tbody time")?.textContent.endsWith("Z")`)
 			if eval[bool](p, `document.querySelector("img, #hit") !== null`) {
 				t.Error("text became markup")
 			}
