@@ -49,7 +49,7 @@ func (p Pool) asCluster(directory string) Cluster {
 		n.Voter = false
 		c.Nodes[name] = n
 	}
-	c.NodeMeta = map[string]string{platform.PoolKey: p.Name}
+	c.NodeMeta = map[string]string{platform.PoolKey: p.Name} // counts toward the limit of pairs; NodeSpec completes it
 	maps.Copy(c.NodeMeta, p.NodeMeta)
 	if c.SSH == nil && c.GCE == nil {
 		c.Local = &Local{Directory: directory}

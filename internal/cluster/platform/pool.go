@@ -5,12 +5,32 @@ package platform
 
 import (
 	"errors"
+	"maps"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// PoolKey is the key of the node metadata that names a node's pool.
+// PoolKey is the key of the node metadata that names a node's pool. Unlike a field of the spec, metadata is accepted by
+// released agents. A cluster's own metadata may have the same key, so a pool's value ends with the cluster's generated ID.
 const PoolKey = "holdfast-pool"
+
+// MarkPool returns a copy of a node's metadata that names its pool.
+func MarkPool(meta map[string]string, pool, clusterID string) map[string]string {
+	marked := map[string]string{}
+	maps.Copy(marked, meta)
+	marked[PoolKey] = pool + "@" + clusterID
+	return marked
+}
+
+// MarkedPool returns the pool that MarkPool has recorded in a node's metadata, or the empty string.
+func MarkedPool(meta map[string]string, clusterID string) string {
+	pool, marked := strings.CutSuffix(meta[PoolKey], "@"+clusterID)
+	if !marked {
+		return ""
+	}
+	return pool
+}
 
 // ErrOtherPool is returned for a node that belongs to a pool other than the caller's.
 var ErrOtherPool = errors.New("the node belongs to a pool")

@@ -61,10 +61,7 @@ func (p *Pool) reconnectNode(ctx context.Context, name string) error {
 		return nil
 	}
 	st.Spec.Servers = p.Servers.Servers
-	if st.Spec.NodeMeta == nil {
-		st.Spec.NodeMeta = map[string]string{}
-	}
-	st.Spec.NodeMeta[platform.PoolKey] = p.Want.Pool.Name
+	st.Spec.NodeMeta = platform.MarkPool(st.Spec.NodeMeta, p.Want.Pool.Name, p.ID)
 	due, err := n.dueSteps(ctx, st.Spec, nil)
 	if err != nil {
 		return err

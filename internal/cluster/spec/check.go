@@ -8,7 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -20,10 +19,6 @@ func Warnings(d Cluster) []problem.Error {
 		all = append(all, problem.Error{Field: "nodes", What: "An even number of voters",
 			Why:  fmt.Sprintf("%d voters survive the loss of %d, as %d would", n, (n-1)/2, n-1),
 			Next: "Use an odd number: 3 survive one loss, 5 survive two. An additional server can replicate with voter = false."})
-	}
-	if d.Pool == nil && d.Options.NodeMeta[platform.PoolKey] != "" {
-		all = append(all, problem.Error{Field: "node_meta", What: "This key is reserved for pools",
-			Why: "a client node with " + platform.PoolKey + " belongs to a pool, and the cluster can no longer change it", Next: "Use another key."})
 	}
 	if p := openHTTPS(d); p != nil {
 		all = append(all, *p)

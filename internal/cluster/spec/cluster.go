@@ -259,6 +259,7 @@ func (d Cluster) NodeSpec(id, name string, machines map[string]platform.Machine)
 		peers = d.Names()
 	} else {
 		s.Servers = slices.Clone(d.Pool.Servers)
+		s.NodeMeta = platform.MarkPool(s.NodeMeta, d.Pool.Name, id)
 	}
 	for _, peer := range peers {
 		pm, made := machines[peer]

@@ -28,7 +28,7 @@ func PoolOf(s *agentapi.Spec) string {
 	if !s.IsClient() {
 		return ""
 	}
-	return s.NodeMeta[platform.PoolKey]
+	return platform.MarkedPool(s.NodeMeta, s.Cluster.ID)
 }
 
 // Only returns d without the nodes other than the named one.

@@ -37,5 +37,6 @@ func (l *Local) poolOf(rec *record, node string) string {
 	if n := rec.Nodes[node]; !n.Client || n.Pool != "" {
 		return n.Pool
 	}
-	return l.readSpec(node).NodeMeta[platform.PoolKey]
+	stored := l.readSpec(node)
+	return platform.MarkedPool(stored.NodeMeta, stored.Cluster.ID)
 }

@@ -30,7 +30,7 @@ func TestOnlyItsPoolChangesNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := f.nodeDir("moved")
-	spec := []byte(`{"spec": {"node_meta": {"holdfast-pool": "web"}}}`)
+	spec := []byte(`{"spec": {"cluster": {"id": "` + rec.ID + `"}, "node_meta": {"holdfast-pool": "web@` + rec.ID + `"}}}`)
 	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "spec.json"), spec, 0o600), f.save(rec)); err != nil {
 		t.Fatal(err)
 	}

@@ -138,7 +138,7 @@ func parseLook(address string, out []byte) (inspection, error) {
 			f.servers = append(f.servers, s.Name)
 		}
 		if !slices.Contains(f.servers, f.spec.Node) {
-			f.pool = cmp.Or(f.pool, spec.Spec.NodeMeta[platform.PoolKey])
+			f.pool = cmp.Or(f.pool, platform.MarkedPool(spec.Spec.NodeMeta, f.spec.Cluster.ID))
 		}
 	}
 	return f, nil

@@ -60,7 +60,7 @@ func poolAttributes() map[string]schema.Attribute {
 	node := pick(nodeAttributes(), "address cluster_address port user host_keys instance_id zone subnetwork machine_type image reboot_trigger recreate_trigger")
 	return map[string]schema.Attribute{
 		"name": schema.StringAttribute{Required: true, PlanModifiers: replaces,
-			MarkdownDescription: "Name of the pool, unique in its cluster. Its nodes have it as the node metadata `" + platform.PoolKey + "`. A change replaces the pool and its nodes."},
+			MarkdownDescription: "Name of the pool, unique in its cluster. Its nodes have `NAME@CLUSTER_ID` as the node metadata `" + platform.PoolKey + "`. A change replaces the pool and its nodes."},
 		"location": schema.StringAttribute{Required: true, Validators: []validator.String{env.LocationValidator()},
 			MarkdownDescription: "Location of the cluster: `holdfast_cluster.NAME.location`."},
 		"cluster_id": schema.StringAttribute{Required: true, PlanModifiers: replaces, Validators: []validator.String{env.IDValidator()},
