@@ -54,3 +54,18 @@ func TestOnlyItsPoolChangesNode(t *testing.T) {
 		}
 	}
 }
+
+// The provider of 2a9bb818 wrote this record, before there were pools.
+func TestReleasedClientNodeBelongsToItsCluster(t *testing.T) {
+	stored, err := os.ReadFile("testdata/2a9bb818.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rec, err := decodeRecord(stored)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := rec.Nodes["b"]; rec.servers() != 1 || !n.Client || n.Pool != "" {
+		t.Errorf("got %+v, want a server and a client node without a pool", rec)
+	}
+}

@@ -1,0 +1,27 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package ssh
+
+import (
+	"bytes"
+	"os"
+	"testing"
+)
+
+// The provider of 2a9bb818 wrote these records. They must stay as they are, so that it can still read them.
+func TestReleasedRecordsKeepTheirBytes(t *testing.T) {
+	for _, role := range []string{"server", "client"} {
+		stored, err := os.ReadFile("testdata/2a9bb818-" + role + ".json")
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, err := decodeRecord(stored)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if got, err := r.encode(); err != nil || !bytes.Equal(got, stored) {
+			t.Errorf("the record of a %s becomes %s: %v", role, got, err)
+		}
+	}
+}
