@@ -30,7 +30,7 @@ func TestOnlyItsPoolChangesNode(t *testing.T) {
 		t.Fatal(err)
 	}
 	dir := f.nodeDir("moved")
-	spec := []byte(`{"spec": {"node_meta": {"holdfast-pool": "web"}}}`)
+	spec := []byte(`{"spec": {"cluster": {"id": "` + rec.ID + `"}, "node_meta": {"holdfast-pool": "web@` + rec.ID + `"}}}`)
 	if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "spec.json"), spec, 0o600), f.save(rec)); err != nil {
 		t.Fatal(err)
 	}
@@ -52,5 +52,20 @@ func TestOnlyItsPoolChangesNode(t *testing.T) {
 		if err := f.Remove(t.Context(), rec.ID, "web", n.Name, nil); err != nil {
 			t.Error(err)
 		}
+	}
+}
+
+// The provider of 2a9bb818 wrote this record, before there were pools.
+func TestReleasedClientNodeBelongsToItsCluster(t *testing.T) {
+	stored, err := os.ReadFile("testdata/2a9bb818.json")
+	if err != nil {
+		t.Fatal(err)
+	}
+	rec, err := decodeRecord(stored)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := rec.Nodes["b"]; rec.servers() != 1 || !n.Client || n.Pool != "" {
+		t.Errorf("got %+v, want a server and a client node without a pool", rec)
 	}
 }
