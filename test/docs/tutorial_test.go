@@ -59,6 +59,9 @@ func TestTutorial(t *testing.T) {
 	s.follow(describeSides)
 	capture(t, s.follow(addSides), `nodes a, b, c: restart engine`)
 	s.stall(stallWithSides, `HANGS +[1-9].* secondary +secondary +secondary`, `during the stall +\d+ +0 `) // no errors
+	if os.Geteuid() == 0 {
+		s.until("holdfast events -kind stall | grep 'its data disk hangs'")
+	}
 
 	const instance = "192.0.2.10" // only registered, and never contacted
 	s.replace(instance, instance)

@@ -93,7 +93,7 @@ func (d *DataSource) Schema(_ context.Context, _ datasource.SchemaRequest, resp 
 				"`not_observed` if too few nodes responded to tell. If no machine or the cloud's API can be reached, reading the data source fails."),
 			"failure_tolerance": number("How many more voters can fail before a partition loses its quorum. A voter that could not be observed counts as failed."),
 			"findings": schema.ListNestedAttribute{
-				Computed: true, MarkdownDescription: "The cluster's problems, the most urgent first. The [operations guide](../guides/operations.md#check-its-health) lists the kinds.",
+				Computed: true, MarkdownDescription: "The cluster's problems, the most urgent first. The [operations guide](../guides/operations.md#check-its-health) explains them.",
 				NestedObject: schema.NestedAttributeObject{Attributes: map[string]schema.Attribute{
 					"kind":      text("Class of the problem, such as `no_leader`, `cut_off` or `backup`."),
 					"severity":  text("`critical`, `warning` or `notice`."),
