@@ -13,14 +13,21 @@ import (
 // or transaction, or FIRST-LAST for the writes in that range of the token that made FIRST. The indexes are those of ModifyIndex.
 //
 // The console's page for its undo is #/undo?change=TEXT&partition=NAME.
-type ChangeID struct{ First, Last uint64 }
+type ChangeID struct {
+	First, Last uint64
+	// Deletions selects only the keys that were deleted by name, as a burst counts them. The text then ends with ":deletions".
+	Deletions bool
+}
+
+const deletionsSuffix = ":deletions"
 
 // ChangeAt returns the ID of the command or transaction with an index.
 func ChangeAt(index uint64) ChangeID { return ChangeID{First: index, Last: index} }
 
-// ParseChangeID parses INDEX or FIRST-LAST.
+// ParseChangeID reverses String.
 func ParseChangeID(text string) (ChangeID, error) {
-	from, to, isRange := strings.Cut(text, "-")
+	indexes, deletions := strings.CutSuffix(text, deletionsSuffix)
+	from, to, isRange := strings.Cut(indexes, "-")
 	if !isRange {
 		to = from
 	}
@@ -29,17 +36,19 @@ func ParseChangeID(text string) (ChangeID, error) {
 	if firstErr != nil || lastErr != nil || first == 0 || last < first {
 		return ChangeID{}, fmt.Errorf("%q is not a change: use an index such as 4711, or a range such as 4711-4750", text)
 	}
-	return ChangeID{First: first, Last: last}, nil
+	return ChangeID{First: first, Last: last, Deletions: deletions}, nil
 }
 
 // IsZero reports whether the ID names no change.
 func (c ChangeID) IsZero() bool { return c.First == 0 }
 
-// String returns INDEX or FIRST-LAST. It is empty for the zero value.
+// String returns the text of the ID. It is empty for the zero value.
 func (c ChangeID) String() string {
 	switch {
 	case c.IsZero():
 		return ""
+	case c.Deletions:
+		return ChangeID{First: c.First, Last: c.Last}.String() + deletionsSuffix
 	case c.Last <= c.First:
 		return strconv.FormatUint(c.First, 10)
 	}

@@ -62,7 +62,8 @@ type KVOmitted struct {
 }
 
 // DiffUndo returns what Undo would do now. Its At is the time of the change, if the history has that. It fails with status 409 if
-// there is no trace of the change. It requires operator read permission, and write permission on the keys that it would change.
+// there is no trace of the change. It requires operator read permission, and write permission on the keys that it would change,
+// or on all selected keys if Key is set.
 func (c *Client) DiffUndo(ctx context.Context, u KVUndo, page Page) (diff KVDiff, err error) {
 	err = c.callUndo(ctx, request{method: http.MethodGet, path: kvUndoPath + u.Key, query: u.query(page)}, &diff)
 	return diff, err
@@ -89,6 +90,23 @@ func (c *Client) ForecastDeletion(ctx context.Context, prefix, partition string)
 	return f, err
 }
 
+// KVReplaced is the size of what some edits replace.
+type KVReplaced struct {
+	// Bytes is that of the edited keys now, and Growth what the edits add, both as quotas count them. kv.Replaced computes them.
+	Bytes, Growth int64
+	Deletes       bool
+}
+
+// ForecastEdits returns whether edits under a prefix are too large for the history. It is otherwise like ForecastDeletion.
+func (c *Client) ForecastEdits(ctx context.Context, prefix, partition string, size KVReplaced) (f KVForecast, err error) {
+	encoded, _ := json.Marshal(size) // numbers only
+	q := KVKeys{Recurse: true, Partition: partition}.query(Page{})
+	q.Set("forecast", "")
+	q.Set("replaced", string(encoded))
+	err = c.callUndo(ctx, request{method: http.MethodGet, path: kvUndoPath + prefix, query: q}, &f)
+	return f, err
+}
+
 // A KVEdit gives a key an earlier state. Version is nil to delete it.
 type KVEdit struct {
 	Key     string
@@ -107,6 +125,8 @@ type KVEdits struct {
 	// a last request without edits applies all atomically.
 	Stage  string
 	Offset uint64
+	// StagedAt is required in that last request. It is the Index in the response to the previous one.
+	StagedAt uint64
 }
 
 // EditKeys sends edits of the keys that a point selects. Its At is the time of their source. It requires the permissions of Undo.

@@ -30,3 +30,6 @@ type Subjects struct {
 	List     []Subject `json:"list,omitempty"`
 	Withheld int       `json:"withheld,omitempty"`
 }
+
+// HideSecretsHeader makes a read of the settings omit those whose names contain the secret of a token, whatever the caller may read.
+const HideSecretsHeader = "Holdfast-Hide-Secrets"

@@ -5,6 +5,7 @@ package kv
 
 import (
 	"encoding/json"
+	"regexp"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/undo"
@@ -45,8 +46,23 @@ func (m *StateMachine) AuthorFor(op Op, sender func() Author) Author {
 	return a
 }
 
-func shortDescription(text string) string {
-	return strings.ToValidUTF8(text[:min(len(text), maxDescription)], "")
+func shortDescription(text string) string { return Truncate(text, maxDescription) }
+
+const uuidBytes = 36
+
+var uuidPattern = regexp.MustCompile(`[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`)
+
+// Truncate returns the start of a text as valid UTF-8 of at most limit bytes. It splits no UUID, because the rest of a token's
+// secret could not be recognized and hidden. Replicas must agree on its result.
+func Truncate(text string, limit int) string {
+	if len(text) > limit {
+		from := max(limit-uuidBytes+1, 0)
+		if split := uuidPattern.FindStringIndex(text[from:min(len(text), limit+uuidBytes-1)]); split != nil {
+			limit = from + split[0]
+		}
+		text = text[:limit]
+	}
+	return strings.ToValidUTF8(text, "")
 }
 
 // token returns the row of a token, or nil.
@@ -68,7 +84,7 @@ func (a *authors) of(t *txn, f *frame) *Author {
 	if t.level >= authorLevel && len(author.Accessor) > 0 && len(author.Description) == 0 {
 		token := t.token(author.Accessor)
 		if token == nil { // it may have deleted itself
-			token = t.base.token(author.Accessor)
+			token = t.initial.token(author.Accessor)
 		}
 		author.Description = a.describe(token)
 	}

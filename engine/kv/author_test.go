@@ -78,3 +78,27 @@ func BenchmarkApplyWithCompleteAuthor(b *testing.B) {
 	r.describeToken(deployer)
 	benchmarkApply(b, r.StateMachine, r.by(deployer, Command{Op: OpPut}).Author)
 }
+
+func TestAuthorOfARestoreThatRemovesItsToken(t *testing.T) {
+	r := newReverting(t, 1<<20)
+	r.describeToken(deployer)
+	r.do(setKey("k", "v"), Command{Op: OpLoad, Key: "load"})
+	entry := r.entry(r.by(deployer, Command{Op: OpSwitch, Key: "load", Value: AppendLoadSum(nil, 0)}))
+	for _, m := range []*StateMachine{throughSnapshot(t, r.StateMachine), r.StateMachine} {
+		if _, err := m.Apply(entry); err != nil {
+			t.Fatal(err)
+		}
+		if got := *m.Notices()[0].Author; got != deployer {
+			t.Errorf("got %+v", got)
+		}
+	}
+}
+
+func TestTruncateSplitsNoUUID(t *testing.T) {
+	text := "id " + deployer.Accessor + " end"
+	for limit, want := range map[int]int{0: 0, 3: 3, 4: 3, 38: 3, 39: 39, 99: len(text)} {
+		if got := Truncate(text, limit); got != text[:want] {
+			t.Errorf("limit %d: got %q", limit, got)
+		}
+	}
+}

@@ -37,7 +37,7 @@ func (h History) LatestDeletion(keys KeySpan, pace Pace) (d Deletion, ok bool) {
 		removed, missing := h.removals(command, keys, pace)
 		writes := slices.ContainsFunc(command, func(r *undo.Record) bool { return !deletedByClient(r) })
 		switch {
-		case earliest == nil && !removed, earliest != nil && !sameWriter(earliest.Author, r.Author):
+		case earliest == nil && !removed, earliest != nil && earliest.Author.Writer() != r.Author.Writer():
 			continue
 		case earliest == nil:
 			d.Change = api.ChangeAt(r.Index)

@@ -70,22 +70,27 @@ func (h History) Obstacle(all []Difference, index uint64, pace Pace) (_ ResultCo
 	return CodeOK, ""
 }
 
-// batchTooLarge is TooLargeToUndo for a staged revert.
-func (h History) batchTooLarge(all []Difference) bool {
-	action := undo.RestoreWrites
-	var items, growth int64
+// Replaced measures what the revert of some differences replaces.
+func Replaced(all []Difference) (size api.KVReplaced) {
 	for i := range all {
 		d := &all[i]
-		growth += d.Growth()
-		items += btree.ItemBytes(nil, nil) + int64(len(d.Key))
+		size.Growth += d.Growth()
+		size.Bytes += btree.ItemBytes(nil, nil) + int64(len(d.Key))
 		if d.Current != nil {
-			items += int64(len(d.Current.Value))
+			size.Bytes += int64(len(d.Current.Value))
 		}
-		if d.Past == nil {
-			action = undo.RestoreMany
-		}
+		size.Deletes = size.Deletes || d.Past == nil
 	}
-	return !h.v.history.Keeps(action, undo.BatchBytes(items), h.v.bytes+growth)
+	return size
+}
+
+// BatchTooLarge is TooLargeToUndo for a staged revert, and an estimate for any other.
+func (h History) BatchTooLarge(size api.KVReplaced) bool {
+	action := undo.RestoreWrites
+	if size.Deletes {
+		action = undo.RestoreMany
+	}
+	return h.Enabled() && !h.v.history.Keeps(action, undo.BatchBytes(size.Bytes), h.v.bytes+size.Growth)
 }
 
 // KeepsDeletion reports whether the history would keep all keys with a prefix if they were deleted recursively.

@@ -154,7 +154,7 @@ func (h History) differences(q undo.Query, pace Pace) (all []Difference) {
 // TooLargeToUndo reports whether the history certainly has no room for what a restore of its Differences replaces.
 func (h History) TooLargeToUndo(all []Difference) bool {
 	if h.Enabled() && h.Level() >= revertLevel && len(firstPart(all)) < len(all) {
-		return h.batchTooLarge(all)
+		return h.BatchTooLarge(Replaced(all))
 	}
 	var writes, deletions, growth int64
 	for i := range all {

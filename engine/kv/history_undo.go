@@ -26,11 +26,6 @@ var (
 	ErrSnapshotChange = errors.New("the change has restored a snapshot")
 )
 
-// sameWriter reports whether two commands count as those of one token. Without ACLs, an address stands for a token.
-func sameWriter(a, b *Author) bool {
-	return a.Accessor == b.Accessor && (a.Accessor != "" || a.Address == b.Address)
-}
-
 // A touch is what one record has done to one key.
 type touch struct {
 	version *Version // it has only the key unless that existed
@@ -86,11 +81,18 @@ func (h History) PlanUndo(change api.ChangeID, keys KeySpan, pace Pace) (Plan, e
 		}
 		p.At = timeOf(p.first.Time)
 		p.collect()
-		p.decideAll()
+	} else if h.Enabled() {
+		for _, r := range h.v.history.Between(keys, change.First, change.Last, pace) {
+			p.add(r, keys)
+		}
 	}
+	p.decideAll()
 	p.findUnrecorded()
 	if p.first == nil && len(p.Unrecorded) == 0 {
 		return Plan{}, ErrNoChange
+	}
+	if h.Enabled() {
+		p.skipDeletedSince()
 	}
 	p.Index, p.Final = h.Index(), h.TooLargeToUndo(p.Differences)
 	return p.Plan, nil
@@ -101,7 +103,10 @@ func (p *undoPlanner) inRange(index uint64) bool {
 }
 
 func (p *undoPlanner) owns(r *undo.Record) bool {
-	return p.inRange(r.Index) && r.Action != undo.Switch && sameWriter(p.first.Author, r.Author)
+	if p.first == nil || p.change.Deletions && r.Action != undo.Delete {
+		return false
+	}
+	return p.inRange(r.Index) && r.Action != undo.Switch && p.first.Author.Writer() == r.Author.Writer()
 }
 
 // collect finds the touches in the range of the change, and the later ones of its keys.
@@ -193,6 +198,10 @@ func (p *undoPlanner) decideAll() {
 
 // decide plans one key. If another token has written it in between, only the later writes of the change are undone.
 func (p *undoPlanner) decide(all []touch) {
+	if p.first == nil { // any token may have made the change
+		p.Skips = append(p.Skips, api.KVSkip{Key: string(all[0].version.Key), Reason: api.KVSkipUncertain})
+		return
+	}
 	last := len(all) - 1
 	for last >= 0 && !p.owns(all[last].record) {
 		last--
@@ -211,7 +220,7 @@ func (p *undoPlanner) decide(all []touch) {
 	}
 	held := func(t touch) bool { return t.version.Locked || t.record.Action == undo.Lock }
 	switch {
-	case p.lostEarlierWrite(all[:first], d.Past):
+	case !p.change.Deletions && p.lostEarlierWrite(all[:first], d.Past):
 		p.Unrecorded = append(p.Unrecorded, KeySpan{Key: d.Key})
 	case sameContent(d.Current, d.Past):
 		p.Unchanged++
@@ -258,7 +267,7 @@ func (p *undoPlanner) findUnrecorded() {
 		}
 	}
 	p.v.tree.NewerThan(prefix, before)(func(it btree.Item) bool {
-		if p.lacks(it) {
+		if !p.change.Deletions && p.lacks(it) {
 			note(KeySpan{Key: string(it.Key)})
 		}
 		return p.pace()
@@ -282,6 +291,67 @@ func (p *undoPlanner) findUnrecorded() {
 		}
 	}
 	p.Unrecorded = outermost(p.Unrecorded)
+}
+
+// skipDeletedSince lists the unrecorded keys that another change has deleted, so that a backup does not revive them.
+func (p *undoPlanner) skipDeletedSince() {
+	for _, gap := range p.Unrecorded {
+		for _, r := range p.v.history.Between(gap, p.change.First, undo.Never, p.pace) {
+			if !r.Action.Deletes() || p.owns(r) {
+				continue
+			}
+			versions := []Version{r.Version}
+			if r.Sweep != nil {
+				versions = r.Sweep.In(gap)
+			}
+			for i := 0; i < len(versions) && p.pace(); i++ {
+				p.skipIfMissing(string(versions[i].Key))
+			}
+		}
+	}
+	slices.SortStableFunc(p.Skips, func(a, b api.KVSkip) int { return strings.Compare(a.Key, b.Key) })
+	p.Skips = slices.CompactFunc(p.Skips, func(a, b api.KVSkip) bool { return a.Key == b.Key })
+}
+
+func (p *undoPlanner) skipIfMissing(key string) {
+	_, exists := p.v.tree.Get([]byte(key))
+	_, planned := slices.BinarySearchFunc(p.Differences, key, func(d Difference, key string) int { return strings.Compare(d.Key, key) })
+	if !exists && !planned {
+		p.Skips = append(p.Skips, api.KVSkip{Key: key, Reason: api.KVSkipWritten})
+	}
+}
+
+// SweptAny reports whether a change starts with a recursive deletion of a matching key that had no lock, and is still missing.
+// Unlike a plan, it needs no memory for the keys.
+func (h History) SweptAny(change api.ChangeID, matches func(key string) bool, pace Pace) bool {
+	if !h.Enabled() || change.Deletions {
+		return false
+	}
+	r := h.v.history.At(change.First, pace)
+	if r == nil || r.Action != undo.DeleteTree {
+		return false
+	}
+	return slices.ContainsFunc(r.Sweep.Keys, func(v Version) bool {
+		if v.Locked || !matches(string(v.Key)) {
+			return false
+		}
+		_, exists := h.v.tree.Get(v.Key)
+		return !exists
+	})
+}
+
+// Lost returns those of some indexes of which the history has no earlier state of a key. Future indexes are not lost.
+func (h History) Lost(indexes []uint64, pace Pace) map[uint64]bool {
+	lost := map[uint64]bool{}
+	for _, index := range indexes {
+		if index <= h.Index() {
+			lost[index] = true
+		}
+	}
+	if h.Enabled() {
+		h.v.history.DeleteRecorded(lost, pace)
+	}
+	return lost
 }
 
 // outermost sorts spans, and removes those that another one contains.

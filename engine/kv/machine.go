@@ -203,13 +203,14 @@ type txn struct {
 	indexUnchanged bool   // the command has not advanced the partition's index
 	keepUnchanged  bool   // Command.KeepUnchanged of the current command
 
-	base     *state   // the state at begin
+	initial  *state   // the state at begin
+	base     *state   // what the catalog's index reflects; it differs between replicas, so no command may read it
 	touched  []rowRef // the rows of the catalog that were written or deleted; the names alias the entry or the tables
 	switched bool     // a restore has replaced the catalog
 }
 
 func begin(v *state) *txn {
-	return &txn{state: *v, base: v}
+	return &txn{state: *v, initial: v, base: v}
 }
 
 func (t *txn) commit() *state {

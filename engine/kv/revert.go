@@ -20,7 +20,7 @@ import (
 // has the resulting edits, so the rules of planning are no part of the format. The state machine only protects the keys that have
 // changed since the plan, or are locked.
 //
-//	value    1 guarded │ if so, a selection │ edit …                      of OpStage and OpRevert, in the order of the keys
+//	value    uv fields │ if 1, a selection │ if 2, uv staged at │ edit …    of OpStage and OpRevert, in the order of the keys
 //	selection  str key │ 1 prefix │ uv n │ str omitted prefix … │ uv n │ str omitted key …
 //	edit     str key │ str value │ uv flags │ 1 delete
 //	result   uv created │ uv changed │ uv deleted │ uv skipped │ uv n │ str skipped key … │ uv time before │ 1 final
@@ -31,6 +31,13 @@ const (
 	partBytes = 256 << 10
 	// maxNamedSkips limits the keys in a result. It belongs to the format level.
 	maxNamedSkips = 64
+)
+
+// The bits of the fields of a value.
+const (
+	revertHasGuard = 1 << iota
+	revertHasStagedAt
+	revertYields
 )
 
 // An Edit writes or deletes one key.
@@ -86,13 +93,18 @@ type Revert struct {
 	// Stage is a random name for a revert of several parts, and Offset is the number of edits in the earlier ones.
 	Stage  string
 	Offset uint64
+	// StagedAt, if set, refuses the commit of a stage that has received a part after this index. Whoever has a state of that index
+	// therefore knows all that the commit can write.
+	StagedAt uint64
+	// Yields refuses a first part while another stage is active, instead of discarding that.
+	Yields bool
 	// Edits are ordered by key.
 	Edits []Edit
 }
 
 // Part returns the command that stages the edits. Without any, it discards the stage.
 func (r Revert) Part() Command {
-	r.Guard = nil
+	r.Guard, r.StagedAt = nil, 0
 	return r.command(OpStage)
 }
 
@@ -100,10 +112,18 @@ func (r Revert) Part() Command {
 func (r Revert) Commit() Command { return r.command(OpRevert) }
 
 func (r Revert) command(op Op) Command {
-	value := wire.AppendBool(nil, r.Guard != nil)
+	value := []byte{0}
+	if r.Yields {
+		value[0] |= revertYields
+	}
 	if g := r.Guard; g != nil {
+		value[0] |= revertHasGuard
 		value = wire.AppendBool(wire.AppendString(value, g.Keys.Key), g.Keys.Prefix)
 		value = undo.AppendStrings(undo.AppendStrings(value, g.Except), g.ExceptKeys)
+	}
+	if r.StagedAt > 0 {
+		value[0] |= revertHasStagedAt
+		value = binary.AppendUvarint(value, r.StagedAt)
 	}
 	for _, e := range r.Edits {
 		value = e.append(value)
@@ -152,20 +172,26 @@ func (c *Command) Revert() (Revert, error) {
 
 func (f *frame) revert() (Revert, error) {
 	out := Revert{Index: f.index, Stage: string(f.key), Offset: f.flags}
-	var err error
-	out.Guard, err = readRevert(f.value, func(e Edit) { out.Edits = append(out.Edits, e) })
+	err := readRevert(f.value, &out, func(e Edit) { out.Edits = append(out.Edits, e) })
 	return out, err
 }
 
 func checkRevert(value []byte) error {
-	_, err := readRevert(value, func(Edit) {})
-	return err
+	return readRevert(value, &Revert{}, func(Edit) {})
 }
 
-func readRevert(value []byte, visit func(Edit)) (guard *KeySelection, _ error) {
+func readRevert(value []byte, out *Revert, visit func(Edit)) error {
 	r := wire.Reader{Rest: value}
-	if r.Bool() {
-		guard = &KeySelection{Keys: KeySpan{Key: string(r.Bytes()), Prefix: r.Bool()}, Except: undo.ReadStrings(&r), ExceptKeys: undo.ReadStrings(&r)}
+	fields := r.Uvarint()
+	if fields > revertHasGuard|revertHasStagedAt|revertYields {
+		r.Fail()
+	}
+	out.Yields = fields&revertYields != 0
+	if fields&revertHasGuard != 0 {
+		out.Guard = &KeySelection{Keys: KeySpan{Key: string(r.Bytes()), Prefix: r.Bool()}, Except: undo.ReadStrings(&r), ExceptKeys: undo.ReadStrings(&r)}
+	}
+	if fields&revertHasStagedAt != 0 {
+		out.StagedAt = r.Uvarint()
 	}
 	var last []byte
 	for len(r.Rest) > 0 && !r.Failed {
@@ -177,9 +203,9 @@ func readRevert(value []byte, visit func(Edit)) (guard *KeySelection, _ error) {
 		visit(e)
 	}
 	if r.Failed {
-		return nil, fmt.Errorf("%w: the edits are malformed, or their keys are empty or not in order", ErrCorrupt)
+		return fmt.Errorf("%w: the edits are malformed, or their keys are empty or not in order", ErrCorrupt)
 	}
-	return guard, nil
+	return nil
 }
 
 func (c *Command) validateRevert() error {

@@ -74,7 +74,7 @@ func (m *undoModel) run(c Command) Result {
 	if errA != nil || errB != nil || a[0] != b[0] {
 		m.t.Fatalf("%v gives %+v, %v, and on the follower %+v, %v", c.Op, a, errA, b, errB)
 	}
-	step := modelStep{index: m.Index(), token: c.Author.Accessor, before: m.keys, touched: map[string]bool{}}
+	step := modelStep{index: m.Index(), token: c.Author.Accessor + "@" + c.Author.Node, before: m.keys, touched: map[string]bool{}}
 	m.keys = map[string]Entry{}
 	for e := range m.Keyspace().Entries("", "") {
 		m.keys[e.Key] = e
@@ -223,6 +223,56 @@ func TestUndoNamesWhatTheHistoryLacks(t *testing.T) {
 		if d := cmp.Diff(tc.want, p.Unrecorded); d != "" || len(p.Differences) != tc.keys || keeps != (tc.want == nil) {
 			t.Errorf("%s: %d keys, forecast %t, %s", name, len(p.Differences), keeps, d)
 		}
+	}
+}
+
+func TestUndoOfABurstKeepsOtherWrites(t *testing.T) {
+	for _, token := range []string{"", "00000000-0000-0000-0000-000000000002"} {
+		m := newReverting(t, 1<<20)
+		m.do(setKey("a", "1"), setKey("b", "1"))
+		web, db := Author{Accessor: token, Node: "web"}, Author{Accessor: token, Node: "db"}
+		first := m.do(Command{Op: OpDelete, Key: "a", Author: web}).Index
+		m.do(Command{Op: OpDelete, Key: "b", Author: db}, Command{Op: OpPut, Key: "c", Author: web})
+		change, err := api.ParseChangeID(api.ChangeID{First: first, Last: m.Index(), Deletions: true}.String())
+		if p := m.plan(change); err != nil || len(p.Differences) != 1 || p.Differences[0].Key != "a" {
+			t.Errorf("token %q: %+v, %v", token, p, err)
+		}
+	}
+}
+
+func TestUndoLeavesNoRecordedChangeToABackup(t *testing.T) {
+	m := newReverting(t, 1<<20)
+	m.do(setKey("a/1", "1"), setKey("a/2", "1"))
+	first := m.do(Command{Op: OpDeleteTree, Key: "a/"}).Index
+	m.do(SetHistory(HistoryPolicy{}, m.now, time.Time{}))
+	m.do(SetHistory(HistoryPolicy{MaxBytes: 1 << 20, Room: math.MaxInt64}, m.now, time.Time{}))
+	last := m.do(setKey("b", "of another token")).Index
+	m.do(setKey("a/2", "2"), Command{Op: OpDelete, Key: "a/2"})
+	p := m.plan(api.ChangeID{First: first, Last: last})
+	want := []api.KVSkip{{Key: "a/2", Reason: api.KVSkipWritten}, {Key: "b", Reason: api.KVSkipUncertain}}
+	if !slices.Equal(p.Skips, want) || !slices.Equal(p.Unrecorded, []KeySpan{{Key: "a/", Prefix: true}}) {
+		t.Errorf("got %+v", p)
+	}
+}
+
+func TestStageOfAClient(t *testing.T) {
+	m := newReverting(t, 1<<20)
+	part := func(name string) Result {
+		return m.do(Revert{Stage: name, Yields: true, Edits: []Edit{{Key: []byte("k")}}}.Part())
+	}
+	commit := func(at uint64) bool { return m.do(Revert{Stage: "s", Offset: 1, StagedAt: at}.Commit()).OK }
+	part("abandoned")
+	m.now = m.now.Add(time.Minute)
+	before := m.Index()
+	staged := part("s")
+	if part("other").OK {
+		t.Error("an active stage was displaced")
+	}
+	if commit(before) || !commit(staged.Index) {
+		t.Error("the commit is not bound to the last part")
+	}
+	if got := (Revert{StagedAt: 9, Yields: true}).Commit().Value; !bytes.Equal(got, []byte{6, 9}) {
+		t.Errorf("the format has changed to %v", got)
 	}
 }
 

@@ -24,6 +24,9 @@ import (
 // stageIdle is the time in microseconds after which a stage without new parts is discarded, like a load after loadIdle.
 const stageIdle = 600_000_000
 
+// stageActive is how long after its latest part others yield to a stage, in microseconds. Entries have a time only with a history.
+const stageActive = 10_000_000
+
 const stageLost = "its preparation was interrupted by another restore or undo, by a recursive deletion or a purge of its keys, or by a long pause"
 
 // A stage is immutable in a published state, except for its draft.
@@ -60,7 +63,7 @@ func (m *StateMachine) StageBytes() int64 {
 
 // completes reports whether s, which may be nil, has all earlier parts of a revert.
 func (s *stage) completes(r Revert) bool {
-	return s != nil && s.name == r.Stage && s.received == r.Offset
+	return s != nil && s.name == r.Stage && s.received == r.Offset && (r.StagedAt == 0 || s.index <= r.StagedAt)
 }
 
 func (s *stage) has(prefix []byte) bool { return s.edits.BytesUnder(prefix) > 0 }
@@ -95,6 +98,9 @@ func (t *txn) addToStage(f *frame, res *Result) {
 		}
 		return
 	case current && r.Offset < t.stage.received: // a retry
+		return
+	case r.Offset == 0 && r.Yields && t.stage != nil && t.stage.time > 0 && t.now < t.stage.time+stageActive:
+		noLoad(res, "another restore or undo is being prepared")
 		return
 	case r.Offset == 0:
 		t.stage = &stage{name: r.Stage, first: bytes.Clone(r.Edits[0].Key), draft: newDraft(&t.state)}

@@ -48,6 +48,12 @@ func TestKVUndoObeysPermissionsAndQuotas(t *testing.T) {
 			c.expectResponse(web, method+" /v1/kv-undo/"+undo+operator, "", http.StatusForbidden, "some keys of the change")
 		}
 		c.expectResponse(web, "PUT /v1/kv-edit/?recurse&at=2000-01-01T00:00:00Z&token="+operator, `{"Edits": [{"Key": "hidden"}]}`, http.StatusForbidden, "key:write")
+		for _, guess := range []string{"h", "x"} {
+			c.expectResponse(web, "GET /v1/kv-undo/"+guess+undo+operator, "", http.StatusForbidden, "every name with this prefix")
+		}
+		edit := "PUT /v1/kv-edit/?recurse&at=2000-01-01T00:00:00Z&token=" + operator
+		c.expectResponse(web, edit, `{}`, http.StatusBadRequest, "StagedAt")
+		c.expectResponse(web, edit, `{"Stage": "s", "StagedAt": 1}`, http.StatusForbidden, "key:write")
 		c.expectResponse(web, "GET /v1/kv-undo/?forecast&token="+writer, "", http.StatusForbidden, "key:write")
 		c.expectResponse(web, "GET /v1/kv-undo/app/?forecast&token="+writer, "", http.StatusOK, `"Final":false`)
 

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // engineTimeout limits one request to the engine. Observers cannot send blocking queries.
@@ -44,7 +45,7 @@ var engineRoutes = []struct {
 	path *regexp.Regexp
 	keep filter
 }{
-	{regexp.MustCompile(`^/_status/stores$`), as(func(s *api.NodeStores) { s.Config = nil })},
+	{regexp.MustCompile(`^/_status/stores$`), as(func(s *api.NodeStores) { s.Config, s.Problems = nil, health.Public(s.Problems) })},
 	{regexp.MustCompile(`^/v1/operator/settings$`), as[api.Settings](nil)},
 	{regexp.MustCompile(`^/v1/operator/level$`), as[api.Level](nil)},
 	{regexp.MustCompile(`^/v1/operator/setup$`), as[api.Setup](nil)},
@@ -130,6 +131,7 @@ func (h *handler) get(ctx context.Context, path string, query url.Values) (statu
 		return 0, nil, nil, err
 	}
 	req.Header.Set("X-Consul-Token", token)
+	req.Header.Set(api.HideSecretsHeader, "true")
 	resp, err := h.engine.Do(req)
 	if err != nil {
 		return 0, nil, nil, err

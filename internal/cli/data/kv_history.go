@@ -37,6 +37,7 @@ It requires operator read permission, and write permission on the keys.
 		flags.BoolVar(&o.query.Deletions, "deletions", false, "list only deletions")
 		flags.BoolVar(&o.query.Stale, "stale", false, "allow a stale response from the queried node, even if it is not the leader")
 		flags.IntVar(&o.limit, "limit", 50, "largest `number` of changes to list; 0 lists all")
+		flags.BoolVar(&o.wide, "wide", false, "add the change, the token's description and the address, as on a terminal")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
 		return command.WithArg("KEY", o.run)
 	},
@@ -47,6 +48,7 @@ type kvHistory struct {
 	query api.KVHistoryQuery
 	limit int
 	json  bool
+	wide  bool
 }
 
 func (o *kvHistory) run(ctx context.Context, key string) error {
@@ -109,13 +111,19 @@ func (o *kvHistory) print(all []api.KVRevision) error {
 	if o.query.Recurse {
 		last, describe = "KEY", describeKeys
 	}
-	t := command.NewTable(o.Env.Stdout, "TIME", "CHANGE", "ACTION", "TOKEN", "FROM", "NODE", last)
+	t := command.NewTable(o.Env.Stdout)
+	row, token := t.Row, describeToken
+	if !o.wide && command.TerminalWidth(o.Env.Stdout) == 0 { // scripts rely on the columns of release 0.4.0
+		row = func(cells ...string) { t.Row(cells[0], cells[2], cells[3], cells[5], cells[6]) }
+		token = func(r *api.KVRevision) string { return command.OrDash(r.Accessor) }
+	}
+	row("TIME", "CHANGE", "ACTION", "TOKEN", "FROM", "NODE", last)
 	for i := range all {
 		r := &all[i]
-		t.Row(formatTime(r.Time), api.ChangeAt(r.Index).String(), string(r.Action), describeToken(r), command.OrDash(r.Address), command.OrDash(r.Node), describe(r))
+		row(formatTime(r.Time), api.ChangeAt(r.Index).String(), string(r.Action), token(r), command.OrDash(r.Address), command.OrDash(r.Node), describe(r))
 	}
 	if oldest := &all[len(all)-1]; oldest.Before != nil {
-		t.Row("earlier", "-", "-", "-", "-", "-", preview(oldest.Before))
+		row("earlier", "-", "-", "-", "-", "-", preview(oldest.Before))
 	}
 	return t.Flush()
 }

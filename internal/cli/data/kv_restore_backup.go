@@ -183,6 +183,7 @@ func (s *backupSource) diff(ctx context.Context, c *api.Client, _ bool) (api.KVD
 			diff.Differences = append(diff.Differences, d)
 		}
 	}
+	diff.Final = tooLargeToUndo(ctx, c, diff.Differences, s.point.Partition)
 	return diff, checkNames(diff.Differences, "Omit its prefix with -except.")
 }
 

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
 // errStageFull means that the edits exceed what a server stages at a time. They may still fit the quotas.
@@ -22,6 +23,9 @@ var errStageFull = errors.New("nothing was restored")
 // sendEdits atomically applies a diff that has all its differences. See api.KVEdits for strict.
 func sendEdits(ctx context.Context, c *api.Client, point api.KVRestorePoint, diff *api.KVDiff, strict bool) (api.KVRestored, error) {
 	next, all := api.KVEdits{Index: diff.Index, Strict: strict}, diff.Differences
+	if len(all) == 0 {
+		return api.KVRestored{Index: diff.Index, Omitted: diff.Omitted}, nil
+	}
 	if len(nextBatch(all, kv.MaxEdits)) < len(all) {
 		next.Stage = rand.Text()
 	}
@@ -43,7 +47,37 @@ func sendEdits(ctx context.Context, c *api.Client, point api.KVRestorePoint, dif
 			return done, nil
 		}
 		next.Offset += uint64(len(next.Edits))
+		next.StagedAt = done.Index
 	}
+}
+
+// editedKeys returns the keys that include all of some differences.
+func editedKeys(all []api.KVDifference, partition string) api.KVKeys {
+	keys := api.KVKeys{Recurse: true}
+	if len(all) > 0 {
+		keys = enclosing([]api.KVKeys{{Key: all[0].Key}, {Key: all[len(all)-1].Key}})
+	}
+	keys.Partition = partition
+	return keys
+}
+
+// tooLargeToUndo returns api.KVDiff.Final for the differences from a backup. Consul and older servers do not tell.
+func tooLargeToUndo(ctx context.Context, c *api.Client, all []api.KVDifference, partition string) bool {
+	planned := make([]kv.Difference, len(all))
+	for i, d := range all {
+		planned[i] = kv.Difference{Key: d.Key, Current: storedVersion(d.Key, d.Current), Past: storedVersion(d.Key, d.Restored)}
+	}
+	ctx, cancel := context.WithTimeout(ctx, command.CallTimeout)
+	defer cancel()
+	forecast, err := c.ForecastEdits(ctx, editedKeys(all, partition).Key, partition, kv.Replaced(planned))
+	return err == nil && forecast.Final
+}
+
+func storedVersion(key string, v *api.KVVersion) *kv.Version {
+	if v == nil {
+		return nil
+	}
+	return &kv.Version{Key: []byte(key), Value: v.Value}
 }
 
 func withSkips(planned api.KVOmitted, late *api.KVOmitted) *api.KVOmitted {

@@ -23,7 +23,8 @@ It skips and lists the keys that were written since, and those of sessions. The 
 change, and is safe to repeat.
 
 holdfast kv history and holdfast events name the changes. An index is one command or transaction.
-FIRST-LAST is all writes in that range by the token that made FIRST, or by its address without ACLs.
+FIRST-LAST is all writes in that range by the token that made FIRST or, without a token, by its
+address and node. FIRST-LAST:deletions is only those that deleted a key by name.
 
 If the history lacks some earlier values, -from-snapshot or -from-backup supplies them, as they were
 at the time of that backup.
@@ -92,7 +93,10 @@ func (o *kvUndo) run(ctx context.Context, text string) error {
 // checkMatch fails if an undo has not found any of the keys that it was meant for.
 func checkMatch(u api.KVUndo, diff *api.KVDiff) error {
 	switch o := diff.Omitted; {
-	case diff.Total()+o.Skipped+o.Unchanged > 0:
+	case diff.Total()+o.Unchanged == 0 && diff.At.IsZero() && u.Change.Last > u.Change.First:
+		return command.Refuse("the history lacks the first change of the range, so its token is unknown",
+			"Start the range at a change that holdfast kv history -wide lists, and use -from-backup for the earlier ones.")
+	case diff.Total()+o.Unchanged > 0, o.Skipped > 0 && o.Unrecorded == 0:
 		return nil
 	case o.Unrecorded > 0:
 		return command.Refuse("the earlier values are missing", "Use -from-backup or -from-snapshot with a backup that has them.")

@@ -26,6 +26,9 @@ func (s *backupUndo) diff(ctx context.Context, c *api.Client, _ bool) (api.KVDif
 	if err != nil || len(diff.Omitted.UnrecordedKeys) == 0 {
 		return diff, err
 	}
+	if o := diff.Omitted; o.Skipped > len(o.Skips) {
+		return diff, command.Refuse("the server does not list all keys that must be skipped, so a backup could revert other changes", "Select fewer keys with -prefix.")
+	}
 	point := api.KVRestorePoint{KVKeys: enclosing(diff.Omitted.UnrecordedKeys), At: diff.At}
 	point.Partition = s.undo.Partition
 	if s.options.at != "" {
@@ -45,6 +48,7 @@ func (s *backupUndo) diff(ctx context.Context, c *api.Client, _ bool) (api.KVDif
 		return diff, err
 	}
 	s.fill(&diff, current)
+	diff.Final = tooLargeToUndo(ctx, c, diff.Differences, s.undo.Partition)
 	return diff, checkNames(diff.Differences, "Select other keys with -prefix.")
 }
 
@@ -99,7 +103,7 @@ func (s *backupUndo) fill(diff *api.KVDiff, current map[string]*api.KVVersion) {
 		case now != nil && now.ModifyIndex < change.First: // the change has not touched it
 		case d.Restored.Locked, now != nil && now.Locked:
 			skip(diff, d.Key, api.KVSkipSession)
-		case now != nil && now.ModifyIndex > change.Last:
+		case now != nil && (now.ModifyIndex > change.Last || change.Deletions):
 			skip(diff, d.Key, api.KVSkipWritten)
 		default:
 			diff.Add(d)
@@ -116,12 +120,12 @@ func (s *backupUndo) warnings(ctx context.Context, c *api.Client) []string {
 		return []string{"The backup is not needed, because the history has these keys."}
 	}
 	return append(s.backup.warnings(ctx, c), "Warning: keys from the backup return as they were at "+formatTime(s.backup.point.At)+
-		", also if another client changed them before the change or within its range, or has deleted them.")
+		", also if another client changed them before the change, or if the history lacks its deletion or its write within the range.")
 }
 
 func (s *backupUndo) restore(ctx context.Context, c *api.Client, diff *api.KVDiff) (api.KVRestored, error) {
 	if s.backup == nil {
 		return undoSource{s.undo}.restore(ctx, c, diff)
 	}
-	return sendEdits(ctx, c, api.KVRestorePoint{KVKeys: s.undo.KVKeys, At: s.backup.point.At}, diff, false)
+	return sendEdits(ctx, c, api.KVRestorePoint{KVKeys: editedKeys(diff.Differences, s.undo.Partition), At: s.backup.point.At}, diff, false)
 }

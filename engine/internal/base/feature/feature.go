@@ -77,11 +77,13 @@ type Hooks struct {
 	Restored func()
 }
 
-// An Entry identifies a log entry. It is the same on all servers.
+// An Entry identifies a log entry. Apart from Replayed, it is the same on all servers.
 type Entry struct {
 	Term, Index uint64
 	// At is when the leader appended it, by its own clock.
 	At time.Time
+	// Replayed means that this server's log had it before the server started.
+	Replayed bool
 }
 
 // An ApplyFunc applies a log entry to the state machine.

@@ -29,6 +29,17 @@ type hooks struct {
 	admit    []func(cmd []byte) ([]byte, *kv.Result, error)
 	apply    feature.ApplyFunc
 	observer Observer // may be nil
+	// The log ended with this entry when raft started.
+	startTerm, startIndex uint64
+}
+
+// noteStart must be called before raft starts. A log that is empty replays nothing, and raft reports an unreadable one.
+func (h *hooks) noteStart(entries raft.LogStore) {
+	var last raft.Log
+	index, err := entries.LastIndex()
+	if err == nil && index > 0 && entries.GetLog(index, &last) == nil {
+		h.startTerm, h.startIndex = last.Term, last.Index
+	}
 }
 
 // Use adds the hooks of a feature. It must be called before Start.
@@ -57,9 +68,10 @@ func (r *Replica) startHooks() {
 }
 
 func (h *hooks) noticed(log *raft.Log, notices []kv.Notice) {
+	replayed := log.Index <= h.startIndex && log.Term <= h.startTerm // a later leader may have replaced the end
 	for i := range h.features {
 		if noticed := h.features[i].Noticed; noticed != nil {
-			noticed(feature.Entry{Term: log.Term, Index: log.Index, At: log.AppendedAt}, notices)
+			noticed(feature.Entry{Term: log.Term, Index: log.Index, At: log.AppendedAt, Replayed: replayed}, notices)
 		}
 	}
 }

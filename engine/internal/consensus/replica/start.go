@@ -109,6 +109,7 @@ func (r *Replica) startRaft(entries raft.LogStore) (_ raft.LogStore, err error) 
 		Running: r.Running, Corrupt: r.opts.OnCorrupt, Tracker: r.applied, OnStore: r.armWatchdog,
 	}
 	r.guard.Store(guard)
+	r.hooks.noteStart(entries)
 	if r.raft, err = newRaft(raftConfig(&r.opts.Timing, r.id, r.log), &fsm{r}, guard, r.votes, r.snapshots, r.trans); err != nil {
 		return nil, err
 	}

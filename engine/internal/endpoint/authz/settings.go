@@ -47,8 +47,17 @@ func (g *Guard) ReadableSettings(ctx context.Context, s api.Settings) (api.Setti
 		return s, err
 	}
 	readable := func(name *string) bool { return mayReadNameOf(id, *name) && !g.hasSecret(*name) }
+	return filterSettings(ctx, s, readable), nil
+}
+
+// WithoutSecretNames omits the settings whose names contain a secret.
+func (g *Guard) WithoutSecretNames(ctx context.Context, s api.Settings) api.Settings {
+	return filterSettings(ctx, s, func(name *string) bool { return !g.hasSecret(*name) })
+}
+
+func filterSettings(ctx context.Context, s api.Settings, readable func(name *string) bool) api.Settings {
 	s.Set = FilterReadable(ctx, s.Set, readable)
 	s.Settings = maps.Clone(s.Settings)
 	maps.DeleteFunc(s.Settings, func(name, _ string) bool { return !readable(&name) })
-	return s, nil
+	return s
 }

@@ -63,4 +63,16 @@ func (g *Guard) statusReader(ctx context.Context) (*acl.Identity, error) {
 	return g.Identity(ctx)
 }
 
-func (g *Guard) hasSecret(text string) bool { return acl.HideSecrets(text, g.Access.Accessor) != text }
+// StatusToken returns the caller's secret if it is valid, and can show more than a request without one.
+func (g *Guard) StatusToken(ctx context.Context) string {
+	id, err := g.statusReader(ctx)
+	if err != nil || id == nil || id.Accessor == acl.AnonymousID {
+		return ""
+	}
+	return secretIn(ctx)
+}
+
+// HideSecrets replaces the secrets of tokens in a text that a client has chosen.
+func (g *Guard) HideSecrets(text string) string { return acl.HideSecrets(text, g.Access.Accessor) }
+
+func (g *Guard) hasSecret(text string) bool { return g.HideSecrets(text) != text }

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"regexp"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -90,9 +91,14 @@ func (g *Guard) checksTokens(ctx context.Context) error {
 	return err
 }
 
+// untypedSummaries matches the stored findings with names whose kinds they share with public ones.
+var untypedSummaries = regexp.MustCompile(`of this node's (health checks|services and checks)|certificates are revoked`)
+
 // hideUntypedNames removes the detail of the findings in which earlier releases have named services and client nodes.
 func hideUntypedNames(e *api.TimelineEvent) {
-	if kind := health.Kind(e.Subject); e.Kind == api.TimelineFinding && (kind == health.Services || kind == health.Revoked) {
+	kind := health.Kind(e.Subject)
+	named := kind == health.Services || kind == health.Revoked || untypedSummaries.MatchString(e.Summary)
+	if e.Kind == api.TimelineFinding && named {
 		e.Detail = ""
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -40,6 +41,15 @@ func mayRevert(id *acl.Identity, cmd *kv.Command) error {
 	return err
 }
 
+// AdmitStage authorizes a stage that the caller fills itself. Only one who may write all keys can displace the stage of another.
+func (g *Guard) AdmitStage(ctx context.Context, keys kv.KeySpan) (yields bool, _ error) {
+	id, err := g.Identity(ctx)
+	if err != nil {
+		return false, err
+	}
+	return !id.MayAll(acl.Key, "", acl.Write), mayUseHistory(id, keys, acl.Read)
+}
+
 // An UndoPlanner plans undos on one state, for one caller.
 type UndoPlanner struct {
 	id      *acl.Identity
@@ -52,6 +62,9 @@ func (g *Guard) UndoPlanner(ctx context.Context, partition string, keys kv.KeySp
 	p.keys = keys
 	p.history, m, err = g.history(ctx, partition, keys, c, func(id *acl.Identity) error {
 		p.id = id
+		if keys.Key != "" { // otherwise the responses for longer and longer prefixes would spell out a name
+			return mayUseHistory(id, keys, acl.Read)
+		}
 		return id.Check(acl.Operator, "", acl.Read)
 	})
 	if err == nil {
@@ -62,11 +75,14 @@ func (g *Guard) UndoPlanner(ctx context.Context, partition string, keys kv.KeySp
 
 // Plan fails unless the caller may write all keys that would change. It removes the other names that the caller may not know.
 func (p *UndoPlanner) Plan(change api.ChangeID, pace kv.Pace) (kv.Plan, error) {
+	forbidden := func(key string) bool { return !pace() || !p.id.May(acl.Key, key, acl.Write) }
+	if !p.id.MayAll(acl.Key, "", acl.Write) && p.keys.Key == "" && p.history.SweptAny(change, forbidden, pace) {
+		return kv.Plan{}, errForeignKeys
+	}
 	plan, err := p.history.PlanUndo(change, p.keys, pace)
 	if err != nil {
 		return plan, err
 	}
-	forbidden := func(key string) bool { return !pace() || !p.id.May(acl.Key, key, acl.Write) }
 	if slices.ContainsFunc(plan.Differences, func(d kv.Difference) bool { return forbidden(d.Key) }) {
 		return kv.Plan{}, errForeignKeys
 	}
@@ -77,12 +93,37 @@ func (p *UndoPlanner) Plan(change api.ChangeID, pace kv.Pace) (kv.Plan, error) {
 	return plan, nil
 }
 
-// DeletionForecast returns kv.History.KeepsDeletion for a prefix that the caller may delete.
-func (g *Guard) DeletionForecast(ctx context.Context, partition, prefix string, c contract.Consistency) (keeps func(kv.Pace) bool, _ error) {
+// A Forecaster is the part of a history that reveals no earlier state.
+type Forecaster interface {
+	KeepsDeletion(prefix string, pace kv.Pace) bool
+	BatchTooLarge(size api.KVReplaced) bool
+}
+
+// Forecaster returns the forecaster for a prefix that the caller may delete.
+func (g *Guard) Forecaster(ctx context.Context, partition, prefix string, c contract.Consistency) (Forecaster, error) {
 	permit := func(id *acl.Identity) error { return id.CheckAll(acl.Key, prefix, acl.Write) }
 	history, _, err := g.history(ctx, partition, kv.KeySpan{Key: prefix, Prefix: true}, c, permit)
+	return history, err
+}
+
+// LostChanges is kv.History.Lost for this server's copy. The caller has read the indexes in events. If the copy is unavailable,
+// none counts as lost.
+func (g *Guard) LostChanges(ctx context.Context, partition string, indexes []uint64) map[uint64]bool {
+	const effort = 8 // of one record
+	ctx, cancel := context.WithTimeout(ctx, readerTimeout)
+	defer cancel()
+	keys, _, err := g.backend.Keyspace(ctx, partition, "", contract.Stale, 0)
 	if err != nil {
-		return nil, err
+		return nil
 	}
-	return func(pace kv.Pace) bool { return history.KeepsDeletion(prefix, pace) }, nil
+	work := cpugate.Begin(ctx)
+	defer work.Done()
+	lost := keys.History().Lost(indexes, func() bool {
+		err = cmp.Or(err, work.Spend(effort))
+		return err == nil
+	})
+	if err != nil {
+		return nil
+	}
+	return lost
 }

@@ -43,7 +43,7 @@ func (e *Endpoints) Edit(w http.ResponseWriter, r *http.Request, p *request.Para
 		return err
 	}
 	if cmd.Op == kv.OpStage {
-		return request.WriteJSON(w, api.KVRestored{}, p.Pretty)
+		return request.WriteJSON(w, api.KVRestored{Index: res.Index}, p.Pretty)
 	}
 	done, err := revertedOf(res, &api.KVOmitted{})
 	if err != nil {
@@ -61,7 +61,16 @@ func (e *Endpoints) readEdits(w http.ResponseWriter, r *http.Request, selected k
 	if err := cpugate.Decode(r.Context(), len(body), func() error { return request.DecodeRequest(body, &in) }); err != nil {
 		return kv.Command{}, err
 	}
-	revert := kv.Revert{Index: in.Index, Stage: in.Stage, Offset: in.Offset}
+	revert := kv.Revert{Index: in.Index, Stage: in.Stage, Offset: in.Offset, StagedAt: in.StagedAt}
+	if len(in.Edits) == 0 && (in.Stage == "" || in.StagedAt == 0) {
+		return kv.Command{}, request.BadRequest("a request without Edits commits a stage, and requires Stage and StagedAt")
+	}
+	if in.Stage != "" {
+		revert.Yields, err = e.guard.AdmitStage(r.Context(), selected.Keys)
+		if err != nil {
+			return kv.Command{}, err
+		}
+	}
 	if in.Strict {
 		revert.Guard = &selected
 	}

@@ -80,6 +80,7 @@ func (e *Endpoints) History(w http.ResponseWriter, r *http.Request, p *request.P
 				break
 			}
 			revision := revisionOf(&one)
+			revision.Description = e.guard.HideSecrets(revision.Description)
 			if query.Has("lines") {
 				revision.Lines = pace.lines(revision.Before, revision.After)
 			}

@@ -27,6 +27,9 @@ func (e *Endpoints) revert(ctx context.Context, partition string, guard *kv.KeyS
 		// An earlier attempt may be the cause. An empty commit returns its result, or keeps it from being applied later.
 		plan, guard = kv.Plan{}, nil
 	}
+	if guard == nil && len(plan.Differences) == 0 && !relay.Retried(ctx) { // the caller may have no permission to write
+		return api.KVRestored{Index: plan.Index, Omitted: omittedOf(&plan)}, nil
+	}
 	var res kv.Result
 	var err error
 	for cmd := range (kv.Revert{Index: plan.Index, Guard: guard, Stage: rand.Text()}).Commands(plan.Differences) {
@@ -107,6 +110,8 @@ func (e *Endpoints) report(w http.ResponseWriter, r *http.Request, p *request.Pa
 	if done.Final {
 		undoable = api.ChangeID{}
 	}
-	e.guard.RecordRestore(ctx, p.Partition, prefix, int64(done.Total()), source, undoable)
+	if done.Total() > 0 {
+		e.guard.RecordRestore(ctx, p.Partition, prefix, int64(done.Total()), source, undoable)
+	}
 	return request.WriteJSON(w, done, p.Pretty)
 }

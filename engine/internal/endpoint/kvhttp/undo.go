@@ -4,6 +4,7 @@
 package kvhttp
 
 import (
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net/http"
@@ -73,13 +74,22 @@ func folderOf(all []kv.Difference) string {
 	return shared[:strings.LastIndexByte(shared, '/')+1]
 }
 
-// forecast responds with whether the recursive deletion of a prefix could be undone.
+// forecast responds with whether the recursive deletion of a prefix, or edits under it, could be undone.
 func (e *Endpoints) forecast(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	keeps, err := e.guard.DeletionForecast(r.Context(), p.Partition, p.Rest, p.Consistency())
+	history, err := e.guard.Forecaster(r.Context(), p.Partition, p.Rest, p.Consistency())
 	if err != nil {
 		return err
 	}
-	out, err := paced(r.Context(), func(pace kv.Pace) (api.KVForecast, error) { return api.KVForecast{Final: !keeps(pace)}, nil })
+	if text := r.URL.Query().Get("replaced"); text != "" {
+		var size api.KVReplaced
+		if err := json.Unmarshal([]byte(text), &size); err != nil {
+			return request.BadRequest("?replaced: %.200s", err.Error())
+		}
+		return request.WriteJSON(w, api.KVForecast{Final: history.BatchTooLarge(size)}, p.Pretty)
+	}
+	out, err := paced(r.Context(), func(pace kv.Pace) (api.KVForecast, error) {
+		return api.KVForecast{Final: !history.KeepsDeletion(p.Rest, pace)}, nil
+	})
 	if err != nil {
 		return err
 	}

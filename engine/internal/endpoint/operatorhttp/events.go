@@ -4,6 +4,7 @@
 package operatorhttp
 
 import (
+	"context"
 	"net/http"
 	"net/url"
 	"slices"
@@ -24,23 +25,24 @@ func (e *Endpoints) Events(w http.ResponseWriter, r *http.Request, p *request.Pa
 	if err != nil {
 		return err
 	}
-	report := e.cfg.Backend.Stores()
-	dropLostChanges(timeline.Events, report.Partitions(), time.Now())
+	e.dropLostChanges(r.Context(), timeline.Events)
 	return request.WriteJSON(w, timeline, p.Pretty)
 }
 
-// dropLostChanges withdraws the undo of the events that have outlived the history of keys. A start in the future comes from
-// a wrong clock, and proves nothing.
-func dropLostChanges(events []api.TimelineEvent, partitions []api.Partition, now time.Time) {
-	histories := map[string]*api.KVHistoryStatus{}
-	for _, p := range partitions {
-		histories[p.Name] = p.KVHistory
-	}
+// dropLostChanges withdraws the undo of the events whose first command has expired, or was evicted or purged.
+func (e *Endpoints) dropLostChanges(ctx context.Context, events []api.TimelineEvent) {
+	offered := map[string][]uint64{}
 	for i := range events {
-		e := &events[i]
-		h := histories[e.Partition]
-		if h == nil || e.At.Before(h.Since) && !h.Since.After(now) {
-			e.Change = api.ChangeID{}
+		if event := &events[i]; !event.Change.IsZero() {
+			offered[event.Partition] = append(offered[event.Partition], event.Change.First)
+		}
+	}
+	for partition, indexes := range offered {
+		lost := e.guard.LostChanges(ctx, partition, indexes)
+		for i := range events {
+			if event := &events[i]; event.Partition == partition && lost[event.Change.First] {
+				event.Change = api.ChangeID{}
+			}
 		}
 	}
 }

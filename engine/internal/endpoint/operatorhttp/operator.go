@@ -95,6 +95,9 @@ func (e *Endpoints) Settings(w http.ResponseWriter, r *http.Request, p *request.
 		if err != nil {
 			return err
 		}
+		if r.Header.Get(api.HideSecretsHeader) != "" {
+			readable = e.guard.WithoutSecretNames(r.Context(), readable)
+		}
 		return request.WriteJSON(w, readable, p.Pretty)
 	}
 	body, err := request.ReadBody(w, r, maxSettingsBody)

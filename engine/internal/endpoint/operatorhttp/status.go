@@ -75,6 +75,6 @@ func (e *Endpoints) ClusterStatus(w http.ResponseWriter, r *http.Request, p *req
 	if err != nil {
 		return err
 	}
-	status = e.cfg.Surveyor.For(r.Context(), status, request.SecretOf(r), e.guard.ReadableProblems)
+	status = e.cfg.Surveyor.For(r.Context(), status, e.guard)
 	return request.WriteJSON(w, status, p.Pretty)
 }

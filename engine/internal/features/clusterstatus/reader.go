@@ -12,22 +12,29 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// For returns a status whose problems name what a token may read. A survey is shared, and has no token, so the servers that
-// have withheld a name are asked again. readable does the same for this server. Names that do not arrive in time stay withheld.
-func (s *Surveyor) For(ctx context.Context, c *Cluster, token string, readable func(context.Context, []api.Problem) []api.Problem) *Cluster {
+// A Reader decides what the caller of a request may read.
+type Reader interface {
+	// StatusToken is empty unless the token is valid, so that a stranger cannot cause requests to other servers.
+	StatusToken(ctx context.Context) string
+	ReadableProblems(ctx context.Context, problems []api.Problem) []api.Problem
+}
+
+// For returns a status whose problems name what a caller may read. A survey is shared, and has no token, so the servers that
+// have withheld a name are asked again. Names that do not arrive in time stay withheld.
+func (s *Surveyor) For(ctx context.Context, c *Cluster, reader Reader) *Cluster {
 	if !slices.ContainsFunc(c.observed, withholds) {
 		return c
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout/2)
 	defer cancel()
 	all := slices.Clone(c.observed)
-	if token != "" {
+	if token := reader.StatusToken(ctx); token != "" {
 		s.askWithToken(ctx, all, c.Observer, token)
 	}
 	self := s.cfg.Self()
 	for i := range all {
 		if all[i].Name == c.Observer {
-			all[i].setProblems(readable(ctx, self.Problems))
+			all[i].setProblems(reader.ReadableProblems(ctx, self.Problems))
 		}
 	}
 	named := summarize(&self, all, c.At)

@@ -77,8 +77,8 @@ func (in *inbox) add(partition string, entry feature.Entry, notices []kv.Notice)
 	for i := range notices {
 		n := entryNotice{notices[i], partition, entry, i}
 		if n.ByKey {
-			inBurst := in.mu.bursts.add(&n)
-			if inBurst || n.Count == 1 {
+			in.mu.bursts.add(&n)
+			if n.Count == 1 {
 				continue
 			}
 		}
@@ -163,7 +163,7 @@ func (t *Timeline) drain() {
 	attributed := t.attributeLocked(authors)
 	t.mu.Unlock()
 
-	replayed := func(r record) bool { return r.At.Before(t.created) }
+	replayed := func(r record) bool { return r.replayed }
 	t.audit(append(slices.DeleteFunc(records, replayed), attributed...))
 }
 
@@ -174,7 +174,7 @@ func (q *queue) records(limit int) (all []record) {
 		events := max(len(n.Keys), 1) // a session may have held any number of locks
 		kept := min(events, limit-len(all))
 		for key := range kept {
-			all = append(all, record{TimelineEvent: n.event(key)})
+			all = append(all, record{TimelineEvent: n.event(key), replayed: n.entry.Replayed})
 		}
 		if kept < events {
 			q.overflow += uint64(events - kept)

@@ -5,12 +5,12 @@ package timeline
 
 import (
 	"fmt"
-	"net/netip"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 )
 
@@ -28,20 +28,17 @@ const (
 	maxBursts = 4096
 )
 
-// A deleter is a token or, without ACLs, an address.
+// A deleter is a kv.Author.Writer in one partition.
 type deleter struct {
-	partition, accessor string
-	address             netip.Addr
+	partition string
+	writer    kv.Author
 }
 
 func deleterOf(n *entryNotice) deleter {
-	switch {
-	case n.Author == nil:
+	if n.Author == nil {
 		return deleter{partition: n.partition}
-	case n.Author.Accessor == "":
-		return deleter{partition: n.partition, address: n.Author.Address}
 	}
-	return deleter{partition: n.partition, accessor: n.Author.Accessor}
+	return deleter{n.partition, n.Author.Writer()}
 }
 
 type burst struct {
@@ -52,6 +49,8 @@ type burst struct {
 	keys     int64
 	requests int
 	undoable uint64 // the index of the first request that the history has, or 0
+	spread   bool   // its token was used from several addresses, or through several nodes
+	replayed bool   // its latest request was
 
 	taken   int       // requests at the last take
 	takenAt time.Time // when take last saw it grow
@@ -68,10 +67,13 @@ func (b *burst) record() record {
 	e.ID += "-burst"
 	e.Action, e.Subject, e.Keys = actionBurst, b.folder, b.keys
 	e.Summary = fmt.Sprintf("a burst of %d requests deleted %s%s", b.requests, plural.Count(int(b.keys), "key"), under(b.folder))
-	if b.undoable > 0 {
-		e.Change = api.ChangeID{First: b.undoable, Last: b.last}
+	if b.spread {
+		e.Detail = "the requests had several addresses or nodes, and the author has those of the first"
 	}
-	return record{TimelineEvent: e, Version: b.last}
+	if b.undoable > 0 {
+		e.Change = api.ChangeID{First: b.undoable, Last: b.last, Deletions: true}
+	}
+	return record{TimelineEvent: e, Version: b.last, replayed: b.replayed}
 }
 
 // bursts follows the deletions of each deleter. The zero value is ready for use.
@@ -80,12 +82,12 @@ type bursts struct {
 	replaced []*burst // by the next one of their deleter, before take saw their end
 }
 
-// add counts a deletion, and reports whether the event of a burst covers it.
-func (all *bursts) add(n *entryNotice) bool {
+// add counts a deletion.
+func (all *bursts) add(n *entryNotice) {
 	who := deleterOf(n)
 	b := all.open[who]
 	if b == nil && len(all.open) >= maxBursts {
-		return false
+		return
 	}
 	if b == nil || !b.continuesAt(n.entry.At) {
 		b = &burst{first: *n, folder: n.Name}
@@ -100,7 +102,10 @@ func (all *bursts) add(n *entryNotice) bool {
 	b.last, b.lastAt, b.ended = n.Index, n.entry.At, false
 	b.keys += n.Count
 	b.requests++
-	return b.requests >= minBurst
+	b.replayed = n.entry.Replayed
+	if first := b.first.Author; first != nil && n.Author != nil {
+		b.spread = b.spread || first.Address != n.Author.Address || first.Node != n.Author.Node
+	}
 }
 
 func (all *bursts) replace(who deleter, next *burst) {

@@ -39,6 +39,7 @@ func TestBurstIsOneEventAndOneAuditLine(t *testing.T) {
 		log := s.auditLog()
 		s.apply(kv.SetHistory(kv.HistoryPolicy{MaxBytes: 1 << 20, Room: math.MaxInt64}, time.Now(), time.Time{}))
 		change := api.ChangeAt(s.remove("loop", "app/db/first"))
+		change.Deletions = true
 		for i := range 29 {
 			time.Sleep(time.Second) // virtual time
 			change.Last = s.remove("loop", fmt.Sprint("app/dns/", i))
@@ -96,10 +97,34 @@ func TestRoutineDeletionsDisplaceOnlyTheirOwn(t *testing.T) {
 func TestReplayIsNotAudited(t *testing.T) {
 	s := newServer(t, "", nil)
 	log := s.auditLog()
-	s.clock = func() time.Time { return s.created.Add(-time.Second) }
+	s.replays = true
 	s.remove("job", "a", "b")
 	s.want(api.TimelineDeletion, "a transaction deleted 2 keys")
 	if log.Len() > 0 {
 		t.Errorf("the audit log is:\n%s", log)
+	}
+}
+
+func TestTransactionInABurstIsAuditedDespiteASlowClock(t *testing.T) {
+	s := newServer(t, "", nil)
+	log := s.auditLog()
+	s.clock = func() time.Time { return time.Unix(1, 0) }
+	for range minBurst {
+		s.remove("job", "k")
+	}
+	s.remove("job", "a", "b")
+	s.drain()
+	if !strings.Contains(log.String(), "a transaction deleted 2 keys") {
+		t.Errorf("the audit log is:\n%s", log)
+	}
+}
+
+func TestLogoutsHaveTheirOwnLimit(t *testing.T) {
+	deletedBy := func(accessor string) topic {
+		r := record{TimelineEvent: api.TimelineEvent{Action: actionsOfTokens + "delete", Subject: "t", Author: &api.TimelineAuthor{Accessor: accessor}}}
+		return r.topic()
+	}
+	if deletedBy("") == deletedBy("admin") {
+		t.Error("a logout can displace the deletion of a token")
 	}
 }

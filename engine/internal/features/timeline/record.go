@@ -5,9 +5,11 @@ package timeline
 
 import (
 	"cmp"
+	"net/netip"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // maxText is the length at which a text of an event is truncated. It exceeds that of any key.
@@ -22,6 +24,7 @@ type record struct {
 	Run uint64 `json:"run,omitempty"`
 
 	revision uint64 // of the set, when the record entered it
+	replayed bool   // an earlier process has written it to the audit log
 }
 
 // byTime is the order of the timeline.
@@ -45,21 +48,26 @@ func merge(have, other *record) *record {
 }
 
 // topic is what the limit on repetitions applies to.
-type topic struct{ node, name string }
+type topic struct {
+	node, name string
+	writer     kv.Author
+}
 
 func (r *record) topic() topic {
 	switch {
 	case r.Action == actionBurst || r.Action == actionDeleteKeys: // routine for some clients, under any prefix
 		by := cmp.Or(r.Author, &api.TimelineAuthor{})
-		return topic{r.Action + " " + r.Partition, cmp.Or(by.Accessor, by.Address)}
+		address, _ := netip.ParseAddr(by.Address) // it may be absent
+		return topic{r.Action, r.Partition, kv.Author{Accessor: by.Accessor, Node: by.Node, Address: address}.Writer()}
 	case strings.HasPrefix(r.Action, actionsOfTokens): // short-lived tokens must not displace the change of a policy
-		return topic{r.Action, either(r.Author == nil, "", "requested")}
+		routine := r.Author == nil || r.Author.Accessor == "" || r.Author.Accessor == r.Subject // an expiry or a logout
+		return topic{node: r.Action, name: either(routine, "", "requested")}
 	case r.Check != nil:
-		return topic{r.Node, r.Check.ID}
+		return topic{node: r.Node, name: r.Check.ID}
 	case r.Lock != nil:
 		return topic{name: r.Subject}
 	}
-	return topic{r.Node, r.Subject}
+	return topic{node: r.Node, name: r.Subject}
 }
 
 // bound gives the record the form that it has after it was encoded and decoded, and limits its size.
@@ -77,5 +85,5 @@ func clip(text string, limit int) string {
 	if len(text) <= limit {
 		return text
 	}
-	return strings.ToValidUTF8(text[:limit-len(ellipsis)], "") + ellipsis
+	return kv.Truncate(text, limit-len(ellipsis)) + ellipsis
 }

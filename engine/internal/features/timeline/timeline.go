@@ -47,8 +47,6 @@ type Peer struct {
 type Timeline struct {
 	cfg Config
 	run uint64 // identifies this process; never 0
-	// created separates the entries that are replayed from new ones, which the audit log does not have yet.
-	created time.Time
 
 	inbox    inbox
 	observer observer
@@ -76,7 +74,7 @@ type Timeline struct {
 
 // New returns a timeline that records in memory until Start.
 func New(cfg Config) *Timeline {
-	t := &Timeline{cfg: cfg, run: rand.Uint64() | 1, created: time.Now(), share: make(chan struct{}, 1)}
+	t := &Timeline{cfg: cfg, run: rand.Uint64() | 1, share: make(chan struct{}, 1)}
 	t.ctx, t.cancel = context.WithCancel(context.Background())
 	t.file = newWriter(t)
 	t.mu.set, t.mu.spans, t.mu.links = newSet(), map[string]*span{}, map[string]*link{}

@@ -34,10 +34,11 @@ var update = flag.Bool("update", false, "rewrite the golden file")
 // A server is a timeline without peers, with a state machine.
 type server struct {
 	*Timeline
-	t     testing.TB
-	state *kv.StateMachine
-	index uint64
-	clock func() time.Time // of the entries
+	replays bool
+	t       testing.TB
+	state   *kv.StateMachine
+	index   uint64
+	clock   func() time.Time // of the entries
 }
 
 func newServer(t testing.TB, dir string, fsys vfs.FS) *server {
@@ -64,7 +65,7 @@ func (s *server) apply(cmds ...kv.Command) kv.Result {
 		s.t.Fatal(err)
 	}
 	s.index++
-	s.Hooks("default").Noticed(feature.Entry{Term: 1, Index: s.index, At: s.clock()}, s.state.Notices())
+	s.Hooks("default").Noticed(feature.Entry{Term: 1, Index: s.index, At: s.clock(), Replayed: s.replays}, s.state.Notices())
 	return results[len(results)-1]
 }
 

@@ -55,6 +55,9 @@ func (c *Claims) checkRestoreKeys(encoded []byte) (*Claim, error) {
 func (c *Claims) editsOf(cmd *kv.Command) (iter.Seq2[kv.Edit, int64], error) {
 	if cmd.Op == kv.OpRevert {
 		r, err := cmd.Revert()
+		if r.StagedAt > c.state.Index() { // parts in flight would not be counted
+			return nil, fmt.Errorf("%w: the commit names the index %d, at which no part has been staged yet", kv.ErrInvalid, r.StagedAt)
+		}
 		return c.state.EditsOf(r), err
 	}
 	point, err := cmd.RestorePoint()

@@ -156,3 +156,11 @@ func TestRestoresOfKeysKeepTheQuota(t *testing.T) {
 		t.Error("no restore has succeeded")
 	}
 }
+
+func TestCommitCannotPrecedeItsParts(t *testing.T) {
+	p := newRecordedState(t, 20000, 4000)
+	commit := kv.Revert{Stage: "s", Offset: 1, StagedAt: p.state.Index() + 1}.Commit()
+	if _, err := p.try(commit, false); !errors.Is(err, kv.ErrInvalid) {
+		t.Errorf("got %v", err)
+	}
+}

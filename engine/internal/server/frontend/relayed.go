@@ -90,6 +90,8 @@ func (f *Frontend) ServeRelayed(cfg wiring.Config, views *publisher.Publisher, l
 		origin := &httpapi.Origin{Node: peernet.Caller(r.Context()), Own: r.Header.Get(OwnHeader) != "", Write: parseWriteNumber(r.Header.Get(WriteHeader))}
 		if origin.Own {
 			w.Header().Set(EnforcementHeader, string(enforcement()))
+		}
+		if origin.Own && r.URL.Path == "/v1/catalog/deregister" { // the only write that a node makes for a client, who cannot be verified
 			r = r.WithContext(contract.WithRequester(r.Context(), parseOwnValue(r.Header.Get(OwnHeader))))
 		}
 		api.ServeHTTP(w, httpapi.From(relay.Accept(w, r), origin))

@@ -21,6 +21,18 @@ type Author struct {
 // Equal is ==. With it, go-cmp can compare commands despite the unexported fields of an address.
 func (a Author) Equal(o Author) bool { return a == o }
 
+// anonymous is the accessor ID of all requests without a token.
+const anonymous = "00000000-0000-0000-0000-000000000002"
+
+// Writer returns the fields that the commands of one client share: its token or, without one, its address and its node. The address
+// does not suffice, because every machine calls its own node from 127.0.0.1.
+func (a Author) Writer() Author {
+	if a.Accessor == "" || a.Accessor == anonymous {
+		return Author{Node: a.Node, Address: a.Address}
+	}
+	return Author{Accessor: a.Accessor}
+}
+
 // extended reports whether the author has a field of level 16.
 func (a *Author) extended() bool { return a.Description != "" || a.Address.IsValid() }
 

@@ -63,3 +63,19 @@ func (l *Log) HasLatest() bool {
 	}
 	return true
 }
+
+// DeleteRecorded removes the indexes from a set that have a record with the earlier state of a key.
+func (l *Log) DeleteRecorded(indexes map[uint64]bool, pace Pace) {
+	all := Span{Prefix: true}
+	for _, t := range l.trees() {
+		t.root.walk(all, func(n *node) bool {
+			for i := 0; i < len(n.records) && len(indexes) > 0 && pace(); i++ {
+				r := n.records[i]
+				if r.Sweep == nil || r.Sweep.Batch.Has("") || len(r.Sweep.In(all)) > 0 {
+					delete(indexes, r.Index)
+				}
+			}
+			return len(indexes) > 0 && pace()
+		})
+	}
+}
