@@ -89,7 +89,11 @@ func (g *gameDay) hides(name, token string) {
 	g.tb.Helper()
 	for _, at := range []endpoint{g.web, g.Node("a"), g.Node("b"), g.Node("c")} {
 		for _, path := range []string{"/_status/stores?", "/_status/cluster?reports&", timelinePath + "&", "/v1/operator/settings?"} {
-			if _, text := g.request(at, http.MethodGet, path+"token="+token, ""); strings.Contains(text, name) {
+			status, text := g.request(at, http.MethodGet, path+"token="+token, "")
+			if status != http.StatusOK && status != http.StatusForbidden {
+				g.tb.Errorf("%s responds with %d: %s", path, status, text)
+			}
+			if strings.Contains(text, name) {
 				g.tb.Errorf("%s shows %s to the token %q: %s", path, name, token, text)
 			}
 		}

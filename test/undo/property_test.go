@@ -100,14 +100,15 @@ func (r *round) play(m mistake) {
 		r.Kill(leader)
 	}
 	undoing.Wait()
-	if err != nil && election == 2 { // as its error advises
+	retried := err != nil && election == 2
+	if retried { // as its error advises
 		r.t.Log(err)
 		out, err = r.eventually(line), nil
 	}
 	r.must(err)
 	stopWriters()
 	r.checkKeys()
-	r.checkReport(out, culprit.AccessorID)
+	r.checkReport(out, culprit.AccessorID, retried)
 	if election > 0 {
 		cluster.Eventually(r.t, "the restart", r.Start(leader).Ready)
 	}
@@ -229,13 +230,16 @@ func (r *round) checkKeys() {
 }
 
 // checkReport requires that each key of the mistake was either restored by one command or reported as skipped.
-func (r *round) checkReport(out, culprit string) {
+func (r *round) checkReport(out, culprit string, retried bool) {
 	var report struct{ Result *api.KVRestored }
 	var history api.KVHistory
 	r.must(json.Unmarshal([]byte(out), &report))
 	r.must(json.Unmarshal([]byte(r.eventually(r.history("-json -limit 0 -recurse "+r.prefix))), &history))
 	done := report.Result
 	if done == nil { // an attempt with an unknown outcome has done it
+		if !retried {
+			r.t.Errorf("the undo has no result: %s", out)
+		}
 		return
 	}
 	affected, restored := 0, map[string]bool{}

@@ -24,6 +24,7 @@ var kvHistoryCommand = command.Command{
 	Help: `Lists the changes of a key, newest first, with the token, the client's address and the node that it
 called. Pass a CHANGE to holdfast kv undo to take it back, or a time to holdfast kv get -at. -json
 has the whole values. With -recurse, it lists the changes under a prefix, without values.
+In a pipe, the change and the address need -wide.
 
 It requires operator read permission, and write permission on the keys.
 

@@ -12,10 +12,11 @@ import (
 )
 
 // undoRefused are the ways in which an undo may fail without an effect: the cluster is being upgraded, or the history has lost the change.
-var undoRefused = append([]allowedError{
+var undoRefused = []allowedError{
 	{http.StatusConflict, "the format level is too low", rejected},
 	{http.StatusConflict, "has no change", rejected},
-}, restoreRefused...)
+	{http.StatusConflict, "the history of keys is disabled", rejected},
+}
 
 // undo takes back the last change before a list. If that was the only one since an earlier list, the keys must be as they were then.
 func (w *changes) undo(earlier, changed keyState) {
@@ -37,7 +38,7 @@ func (w *changes) undo(earlier, changed keyState) {
 	read := w.e.send("history of copied keys", w.e.anyNode(), func(ctx context.Context, c *api.Client) (err error) {
 		history, err = c.KVHistory(ctx, api.KVHistoryQuery{KVKeys: keys})
 		return err
-	}, restoreRefused...)
+	}, undoRefused...)
 	reaches := func(r api.KVRevision) bool { return r.Index <= earlier.index }
 	late := func(r api.KVRevision) bool { return !reaches(r) && r.Index != changed.index && r.Index != done.Index }
 	complete := read.err == nil && len(history.Gaps) == 0 && done.Omitted.Unrecorded == 0 && slices.ContainsFunc(history.Revisions, reaches)

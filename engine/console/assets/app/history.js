@@ -72,7 +72,7 @@
     const shown = Skips.slice(0, List.pageSize), gaps = UnrecordedKeys.slice(0, 5).map((k) => nameOf({ key: k.Key, recurse: k.Recurse }));
     return present([
       Unrecorded > 0 && h("p", { class: "card message warn" }, `The undo may be incomplete, because the history has ${plural(Unrecorded, "gap")}`,
-        gaps.length > 0 && `, such as ${gaps.join(", ")}`, ". holdfast kv undo -from-backup takes such keys from a backup."),
+        gaps.length > 0 && `, such as ${gaps.join(", ")}`, ". holdfast kv undo -from-backup takes such keys from a backup, and needs -prefix or -key for a range."),
       Unchanged > 0 && h("p", null, `Already as before the change: ${plural(Unchanged, "key")}.`),
       shown.length > 0 && table({ "Skipped key": (s) => mono(s.Key), Why: (s) => reasons[s.Reason] ?? s.Reason }, shown),
       Skipped > shown.length && h("p", { class: "hint" }, `${plural(Skipped - shown.length, "more key")} skipped.`),
