@@ -89,3 +89,12 @@ func TestACLBlock(t *testing.T) {
 		c.expectResponse(a, "GET /v1/kv/k"+root, "", http.StatusForbidden, "ACL not found")
 	})
 }
+
+// A client node takes a token's permissions from this response, also in the moments before a server has stored the token.
+func TestInitialTokenHasItsPolicyFromTheStart(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1, Configure: withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})})
+		c.expectResponse(c.Node("a"), "GET /v1/acl/token/self?expanded=true&token=root", "", http.StatusOK, `service_prefix`)
+	})
+}

@@ -122,6 +122,9 @@ func (i *Identity) CheckEntriesOf(node string, a Access) error {
 // OwnerName is the accessor of the owner of a node's machine. Authority does not resolve the owner's token.
 const OwnerName = "owner of the machine"
 
+// InitialManagementName is the accessor of the initial management token until a server has stored that token.
+const InitialManagementName = "initial management"
+
 // CheckAll is MayAll with an error. For a resource without names it is Check.
 func (i *Identity) CheckAll(r Resource, prefix string, a Access) error {
 	switch {

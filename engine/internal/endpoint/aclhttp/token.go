@@ -146,7 +146,7 @@ func (e *Endpoints) Self(w http.ResponseWriter, r *http.Request, p *request.Para
 	if on, _ := e.guard.Access.On(); !on {
 		return authz.ErrACLsOff
 	}
-	c, err := e.stateForSelf(w, r, p)
+	c, id, err := e.stateForSelf(w, r, p)
 	if errors.Is(err, acl.ErrUnknown) && request.OriginOf(r.Context()) != nil {
 		e.dateRefusal(w, r)
 	}
@@ -155,10 +155,15 @@ func (e *Endpoints) Self(w http.ResponseWriter, r *http.Request, p *request.Para
 	}
 	secret := request.SecretOf(r)
 	t, ok := acl.TokenOf(c, acl.AliasOf(secret))
-	if !ok { // the node's owner token, which is not stored in the cluster
-		return request.WriteJSON(w, api.ACLToken{AccessorID: acl.OwnerName, Description: "Grants all permissions on this node", Policies: []api.ACLLink{{ID: acl.ManagementID, Name: acl.ManagementName}}, SecretID: secret}, p.Pretty)
+	management := []api.ACLLink{{ID: acl.ManagementID, Name: acl.ManagementName}}
+	switch {
+	case ok:
+		t, _, _ = tokenAt(c, t.AccessorID) // with its indexes
+	case id != nil && id.Accessor == acl.InitialManagementName:
+		t = api.ACLToken{AccessorID: acl.InitialManagementName, Policies: management}
+	default: // the node's owner token, which is not expanded, because it grants nothing on a client node
+		return request.WriteJSON(w, api.ACLToken{AccessorID: acl.OwnerName, Description: "Grants all permissions on this node", Policies: management, SecretID: secret}, p.Pretty)
 	}
-	t, _, _ = tokenAt(c, t.AccessorID) // with its indexes
 	t.SecretID = secret
 	out := tokenForResponse(c, t, false)
 	if !wantsExpanded(r) {
@@ -178,12 +183,12 @@ func (e *Endpoints) dateRefusal(w http.ResponseWriter, r *http.Request) {
 
 // stateForSelf checks the token of a request, returns a state that has it, and sets the index headers. A stale read needs no
 // leader: a server without one refuses a token that it lacks.
-func (e *Endpoints) stateForSelf(w http.ResponseWriter, r *http.Request, p *request.Params) (kv.Catalog, error) {
+func (e *Endpoints) stateForSelf(w http.ResponseWriter, r *http.Request, p *request.Params) (kv.Catalog, *acl.Identity, error) {
 	self, consistency := authz.WithIdentity(r.Context(), acl.Manager("self")), contract.Default
 	if p.Consistency() == contract.Stale {
 		c, m, err := e.guard.Catalog(self, "default", contract.Stale)
 		if err != nil {
-			return kv.Catalog{}, err
+			return kv.Catalog{}, nil, err
 		}
 		secret := request.SecretOf(r)
 		t, _ := acl.TokenOf(c.All, acl.AliasOf(secret))
@@ -193,25 +198,25 @@ func (e *Endpoints) stateForSelf(w http.ResponseWriter, r *http.Request, p *requ
 		case valid:
 			consistency = contract.Stale
 		case !m.KnownLeader && !e.guard.Setup.IsOwner(secret):
-			return kv.Catalog{}, acl.ErrUnknown
+			return kv.Catalog{}, nil, acl.ErrUnknown
 		}
 	}
 	id, err := e.guard.Identity(r.Context())
 	if err != nil {
-		return kv.Catalog{}, err
+		return kv.Catalog{}, nil, err
 	}
 	if id != nil && id.Accessor == acl.RecoveryName {
-		return kv.Catalog{}, acl.ErrUnknown // it is not a token of the cluster
+		return kv.Catalog{}, nil, acl.ErrUnknown // it is not a token of the cluster
 	}
 	c, m, err := e.guard.Catalog(self, "default", consistency)
 	if err != nil {
-		return kv.Catalog{}, err
+		return kv.Catalog{}, nil, err
 	}
 	if _, exists := c.All.Aliased(kv.ACL, acl.HashSecret(request.SecretOf(r))); !exists && id != nil && isStoredToken(id) {
-		return kv.Catalog{}, acl.ErrUnknown // the read has caught up with its deletion
+		return kv.Catalog{}, nil, acl.ErrUnknown // the read has caught up with its deletion
 	}
 	request.WriteMeta(w.Header(), c.All.Index(kv.Query{Kind: kv.QueryACL}), m, consistency)
-	return c.All, nil
+	return c.All, id, nil
 }
 
 // isStoredToken reports whether an identity is that of a token with a secret in the cluster's data.

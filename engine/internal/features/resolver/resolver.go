@@ -186,7 +186,7 @@ func (a *Resolver) Who(ctx context.Context, secret string) (*acl.Identity, error
 			return id, nil
 		}
 		if a.opts.Config.IsInitialManagement(secret) && a.initialTokenMissing() { // the level may not allow tokens yet
-			return acl.Manager("initial management"), nil
+			return acl.Manager(acl.InitialManagementName), nil
 		}
 	}
 	if id := a.opts.Config.Recovery(a.opts.Node, secret); id != nil {
