@@ -215,6 +215,11 @@ func (e *Endpoints) stateForSelf(w http.ResponseWriter, r *http.Request, p *requ
 	if _, exists := c.All.Aliased(kv.ACL, acl.HashSecret(request.SecretOf(r))); !exists && id != nil && isStoredToken(id) {
 		return kv.Catalog{}, nil, acl.ErrUnknown // the read has caught up with its deletion
 	}
+	if id != nil && id.Accessor == acl.InitialManagementName { // it may have caught up with both its creation and its deletion
+		if _, err := e.guard.Identity(r.Context()); err != nil {
+			return kv.Catalog{}, nil, err
+		}
+	}
 	request.WriteMeta(w.Header(), c.All.Index(kv.Query{Kind: kv.QueryACL}), m, consistency)
 	return c.All, id, nil
 }
