@@ -93,7 +93,7 @@ type Revert struct {
 	// Stage is a random name for a revert of several parts, and Offset is the number of edits in the earlier ones.
 	Stage  string
 	Offset uint64
-	// StagedAt, if set, refuses the commit of a stage that has received a part after this index. Whoever has a state of that index
+	// StagedAt, if set, refuses the commit of a stage that has received a part after this index. A server with that index
 	// therefore knows all that the commit can write.
 	StagedAt uint64
 	// Yields refuses a first part while another stage is active, instead of discarding that.

@@ -34,7 +34,7 @@ func mayReadSubject(id *acl.Identity, s api.Subject) bool {
 	return false
 }
 
-// mayReadNameOf reports whether an identity may learn the key prefix in the name of a setting. Whoever manages the settings
+// mayReadNameOf reports whether an identity may learn the key prefix in the name of a setting. A token that manages the settings
 // must see all of them.
 func mayReadNameOf(id *acl.Identity, setting string) bool {
 	family, prefix := settings.FamilyOf(setting)
