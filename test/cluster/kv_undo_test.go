@@ -65,6 +65,12 @@ func TestKVUndoObeysPermissionsAndQuotas(t *testing.T) {
 		c.expectResponse(web, "PUT /v1/kv-undo/"+undo+operator, "", http.StatusInsufficientStorage, "quota")
 		c.expectResponse(web, "GET /v1/kv/app/"+asRoot+"&keys", "", http.StatusNotFound, "")
 		quota("500KiB")
+		other := kv.Revert{Stage: "other", Edits: []kv.Edit{{Key: []byte("k")}}}
+		if _, err := a.Apply(t.Context(), "default", other.Part()); err != nil {
+			t.Fatal(err)
+		}
+		c.expectResponse(web, "PUT /v1/kv-undo/"+undo+operator, "", http.StatusConflict, "another restore or undo is being prepared")
+		time.Sleep(time.Minute) // virtual time, after which the other stage counts as abandoned
 		c.expectResponse(web, "PUT /v1/kv-undo/"+undo+operator, "", http.StatusOK, `"Omitted":{"Skipped":1,"Unchanged":0,`)
 		c.expectResponse(web, "GET /v1/kv/app/"+asRoot+"&keys", "", http.StatusOK, `["app/1","app/2"]`)
 	})

@@ -41,13 +41,19 @@ func mayRevert(id *acl.Identity, cmd *kv.Command) error {
 	return err
 }
 
-// AdmitStage authorizes a stage that the caller fills itself. Only one who may write all keys can displace the stage of another.
-func (g *Guard) AdmitStage(ctx context.Context, keys kv.KeySpan) (yields bool, _ error) {
+// AdmitStage authorizes a stage that the caller fills itself.
+func (g *Guard) AdmitStage(ctx context.Context, keys kv.KeySpan) error {
 	id, err := g.Identity(ctx)
 	if err != nil {
-		return false, err
+		return err
 	}
-	return !id.MayAll(acl.Key, "", acl.Write), mayUseHistory(id, keys, acl.Read)
+	return mayUseHistory(id, keys, acl.Read)
+}
+
+// StageYields returns kv.Revert.Yields for the caller. Only one who may write all keys can displace the stage of another.
+func (g *Guard) StageYields(ctx context.Context) bool {
+	id, err := g.Identity(ctx)
+	return err != nil || !id.MayAll(acl.Key, "", acl.Write)
 }
 
 // An UndoPlanner plans undos on one state, for one caller.

@@ -66,10 +66,10 @@ func (e *Endpoints) readEdits(w http.ResponseWriter, r *http.Request, selected k
 		return kv.Command{}, request.BadRequest("a request without Edits commits a stage, and requires Stage and StagedAt")
 	}
 	if in.Stage != "" {
-		revert.Yields, err = e.guard.AdmitStage(r.Context(), selected.Keys)
-		if err != nil {
+		if err := e.guard.AdmitStage(r.Context(), selected.Keys); err != nil {
 			return kv.Command{}, err
 		}
+		revert.Yields = e.guard.StageYields(r.Context())
 	}
 	if in.Strict {
 		revert.Guard = &selected

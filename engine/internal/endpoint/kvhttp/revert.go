@@ -32,7 +32,8 @@ func (e *Endpoints) revert(ctx context.Context, partition string, guard *kv.KeyS
 	}
 	var res kv.Result
 	var err error
-	for cmd := range (kv.Revert{Index: plan.Index, Guard: guard, Stage: rand.Text()}).Commands(plan.Differences) {
+	revert := kv.Revert{Index: plan.Index, Guard: guard, Stage: rand.Text(), Yields: e.guard.StageYields(ctx)}
+	for cmd := range revert.Commands(plan.Differences) {
 		res, err = e.applyRestore(ctx, partition, cmd)
 		if err != nil {
 			return api.KVRestored{}, err
