@@ -154,7 +154,9 @@ RACE        = HOLDFAST_SWEEP= CGO_ENABLED=1 $(TEST) $(ISOLATED) -race -short -ti
 race: race-core race-quick ## the same as make race-core race-quick
 
 race-core: deps-race $(BIN)/testreport ## the failover log, the state machine and consensus under the race detector
-	@$(RACE) -timeout 45m $(RACE_CORE) | $(REPORT)
+	@packages=$$($(call except,$(RACE_CORE),./engine/kv)); $(RACE) -timeout 45m $$packages | $(REPORT)
+	@$(RACE) -skip '$(call suite,sequential,./engine/kv)' ./engine/kv | $(REPORT)
+	@$(LAZY_GC) $(UNIT) -short -run '$(call suite,sequential,./engine/kv)' ./engine/kv | $(REPORT)
 
 race-quick: deps-race $(BIN)/testreport ## the rest of the engine's internals, and other quick, concurrent packages, under the race detector
 	@packages=$$($(call except,$(RACE_QUICK),$(RACE_CORE)) | scripts/sample.sh); $(RACE) $$packages | $(REPORT)

@@ -269,6 +269,8 @@ func indexEntries(c Catalog) map[string]uint64 {
 }
 
 // It fails if catalogIndex.update skips remove, or if a restore does not rebuild the index.
+//
+//holdfast:suite sequential
 func TestIndexedQueriesEqualScans(t *testing.T) {
 	seeds := uint64(40)
 	if testing.Short() {

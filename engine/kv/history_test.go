@@ -143,6 +143,8 @@ type pastState struct {
 // leader's clock jumps, the limits change, and a follower keeps restarting from snapshots.
 //
 // It fails if an eviction, a purge or an omitted sweep leaves no gap, or if any way to change a key is not recorded.
+//
+//holdfast:suite sequential
 func TestRestoreMatchesModel(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(9) {
@@ -258,6 +260,8 @@ func checkRandomRestore(t *testing.T, r *rand.Rand, m *recording, states []pastS
 }
 
 // Each kind of noise writes many times the limit. The test fails with a single tree, and if victim ignores the weights.
+//
+//holdfast:suite sequential
 func TestNoiseKeepsADeletedPrefix(t *testing.T) {
 	t.Parallel()
 	const limit, keys = 1 << 20, 500
@@ -431,6 +435,8 @@ func TestHistoryGivesWayToKeys(t *testing.T) {
 }
 
 // The estimate must not be below the memory that the history keeps alive, whatever fills it, and however often.
+//
+//holdfast:suite sequential
 func TestHistoryMemoryIsBounded(t *testing.T) {
 	const limit = 4 << 20
 	heap := func() int64 {

@@ -70,6 +70,8 @@ func randomCommand(t *testing.T, r *rand.Rand, m *StateMachine) Command {
 
 // TestReplicasAreByteEqual applies random commands to a leader, which also runs trials, and to a
 // follower that keeps restarting from snapshots. The graveyard is full until the first restore.
+//
+//holdfast:suite sequential
 func TestReplicasAreByteEqual(t *testing.T) {
 	t.Parallel()
 	const firstRestore = 400
@@ -118,6 +120,7 @@ func TestReplicasAreByteEqual(t *testing.T) {
 	}
 }
 
+//holdfast:suite sequential
 func TestRaiseMakesReplicasEqual(t *testing.T) {
 	t.Parallel()
 	replayed := fullGraveyard(t, 5)

@@ -89,6 +89,7 @@ func TestWork(t *testing.T) {
 	}
 }
 
+//holdfast:suite sequential
 func TestOriginsAreBounded(t *testing.T) {
 	for level, want := range map[uint64]int{Level9: dedupOrigins + 1, Level10: dedupOrigins * 7 / 8} {
 		m := withKeys(t, level, 1)
