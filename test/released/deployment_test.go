@@ -42,6 +42,7 @@ type deployment struct {
 type process struct {
 	name, url string
 	files     string // directory for its configuration and log
+	binary    string // of its latest start
 	config    map[string]any
 	http      *http.Client
 	terminate func() error // nil while it is stopped
@@ -173,6 +174,7 @@ func (p *process) start(t *testing.T, binary string, overrides map[string]any) {
 	defer log.Close()
 	cmd := exec.Command(binary, "engine", "-config-file="+file)
 	cmd.Env, cmd.Stdout, cmd.Stderr = []string{"HOME=" + p.files}, log, log
+	p.binary = binary
 	p.terminate = startProcess(t, cmd)
 }
 

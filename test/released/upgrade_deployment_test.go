@@ -6,6 +6,7 @@ package released
 import (
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -36,8 +37,12 @@ func upgradeDeployment(t *testing.T, before, now string) {
 			p.waitReady(t)
 		}
 		written[name] = slices.Concat(name.read(t, a), name.readLocal(t, d))
-		for s, want := range written {
+		for s, lines := range written {
 			for _, p := range d.nodes() {
+				want := lines
+				if d.mayRespondWith(p, before) {
+					want = slices.DeleteFunc(slices.Clone(lines), unreleasedField.MatchString)
+				}
 				containsAll(t, fmt.Sprintf("stage %s, node %s", name, p.name), slices.Concat(s.read(t, p), s.readLocal(t, d)), want)
 				s.checkEnforced(t, p)
 			}
@@ -105,6 +110,18 @@ func upgradeDeployment(t *testing.T, before, now string) {
 		s.checkCascade(t, d.client)
 	}
 	waitEqualHashes(t, d.servers)
+}
+
+// unreleasedField matches the lines of a dataset that no release returns.
+var unreleasedField = regexp.MustCompile(`^/v1/kv-history/\S+: Gaps\.\d+ = `)
+
+// mayRespondWith reports whether a node's responses may come from a binary. The client node relays those of any server.
+func (d *deployment) mayRespondWith(p *process, binary string) bool {
+	runs := func(server *process) bool { return server.binary == binary }
+	if p == d.client {
+		return slices.ContainsFunc(d.servers, runs)
+	}
+	return runs(p)
 }
 
 // checkRefused checks that the binary before refuses a server's data, and restarts the server with the binary now.
