@@ -40,7 +40,7 @@ const batch = 64
 // they exceed theirs in each.
 var bulk = []activity{
 	{"tombstones", 1 << 16, batch, (*world).deleteKeys},
-	{"restores and purges of keys", 300, 1, (*world).restoreKeys},
+	{"restores, undos and purges of keys", 300, 1, (*world).restoreKeys},
 	{"catalog changes", 1 << 15, 3 * batch, (*world).replaceInstances},
 	{"cached tokens and rules", 10_000, batch, (*world).useTokens},
 	{"accounts of clients", 1024, batch, (*world).openAccounts},
@@ -98,7 +98,7 @@ func (w *world) deleteKeys() {
 	w.apply(kv.OpTxn, deletions)
 }
 
-// restoreKeys undoes a deletion, and then purges its history.
+// restoreKeys reverts one deletion by its time and another by its ID, and then purges their history.
 func (w *world) restoreKeys() {
 	prefix := w.name("restored") + "/"
 	w.put(w.client+"/v1/kv/"+prefix+"k", "v")
@@ -107,6 +107,12 @@ func (w *world) restoreKeys() {
 	must(w.t, json.Unmarshal([]byte(w.get(w.client+"/v1/kv-history/"+prefix+"?recurse").body), &history))
 	deletion := history.Revisions[0]
 	w.put(fmt.Sprintf("%s/v1/kv-restore/%s?recurse&at=%s&cas=%d", w.client, prefix, deletion.UndoAt.Format(time.RFC3339Nano), deletion.Index), "")
+	w.do(http.MethodDelete, w.client+"/v1/kv/"+prefix+"k", rootToken, "")
+	must(w.t, json.Unmarshal([]byte(w.get(w.client+"/v1/kv-history/"+prefix+"?recurse").body), &history))
+	w.put(w.client+"/v1/kv-undo/?change="+api.ChangeAt(history.Revisions[0].Index).String(), "")
+	if got := w.get(w.client + "/v1/kv/" + prefix + "k?raw").body; got != "v" {
+		w.t.Fatalf("%sk is %q after the undo of its deletion", prefix, got)
+	}
 	w.do(http.MethodDelete, w.client+"/v1/kv/"+prefix+"k", rootToken, "")
 	w.do(http.MethodDelete, w.client+"/v1/kv-history/"+prefix+"?recurse", rootToken, "")
 }
