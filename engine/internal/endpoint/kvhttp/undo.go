@@ -39,7 +39,7 @@ func (e *Endpoints) Undo(w http.ResponseWriter, r *http.Request, p *request.Para
 	makePlan := func(pace kv.Pace) (kv.Plan, error) {
 		plan, err := undos.Plan(change, pace)
 		folder = folderOf(plan.Differences)
-		return plan, undoRefusal(change, err)
+		return plan, undoRefusal(change, undos.Index(), err)
 	}
 	if r.Method == http.MethodGet {
 		return writeDiff(w, r, p, makePlan)
@@ -51,8 +51,11 @@ func (e *Endpoints) Undo(w http.ResponseWriter, r *http.Request, p *request.Para
 	return e.report(w, r, p, folder, "that undid change "+change.String(), done)
 }
 
-func undoRefusal(change api.ChangeID, err error) error {
+func undoRefusal(change api.ChangeID, latest uint64, err error) error {
 	switch {
+	case errors.Is(err, kv.ErrNoChange) && change.Last > latest:
+		return request.Error(http.StatusConflict, fmt.Sprintf("this partition has no change %v yet: "+
+			"its latest index is %d. List the changes with holdfast kv history", change, latest))
 	case errors.Is(err, kv.ErrNoChange):
 		return request.Error(http.StatusConflict, fmt.Sprintf("the history of this partition has no change %v: "+
 			"it changed no key, has expired or was evicted. List the changes with holdfast kv history, or use holdfast kv restore -from-backup", change))
