@@ -57,4 +57,8 @@ func TestSystemdGuide(t *testing.T) {
 		s.run(prints("holdfast kv put greeting anonymous", "Permission denied"))
 		s.expect("curl -sSf $HOLDFAST_HTTP_ADDR/_status/stores | jq -r '.stores[0].failover.mode'", "side-disk")
 	}
+
+	checkBeforeReload := capture(t, first.run("cat holdfast-engine.service"), `ExecReload=(.*)`)
+	first.run(checkBeforeReload)
+	first.run("echo 'ports {' >> etc/holdfast/engine.hcl && ! " + checkBeforeReload)
 }
