@@ -26,7 +26,7 @@ func Warnings(d Cluster) []problem.Error {
 	if p := ThresholdAboveSync(d.Settings, d.FailoverMode); p != nil {
 		all = append(all, *p)
 	}
-	return all
+	return append(all, wildcardExclusions(d.Settings)...)
 }
 
 // UnusedSideDisk is the warning for a configuration that sets side_disk, if its failover mode does not use one.

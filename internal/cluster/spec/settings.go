@@ -96,6 +96,18 @@ func CheckSettingCounts(set map[string]string) *problem.Error {
 	return nil
 }
 
+// wildcardExclusions warns of excluded prefixes that look like patterns. They are valid, because a key may contain an asterisk.
+func wildcardExclusions(set map[string]string) (all []problem.Error) {
+	for _, prefix := range settings.ExcludedFromHistory(set) {
+		if strings.Contains(prefix, "*") {
+			all = append(all, problem.Error{Field: "settings", What: "An excluded prefix has no wildcards",
+				Why:  fmt.Sprintf("settings[%q] matches only keys with a literal asterisk: the history keeps the old values of all others", settings.HistoryExclude+prefix),
+				Next: fmt.Sprintf("Write only the start of the keys, as in %q.", settings.HistoryExclude+"secrets/")})
+		}
+	}
+	return all
+}
+
 // ThresholdAboveSync returns a warning if the mode enables failover but the settings, including defaults, prevent it.
 func ThresholdAboveSync(set map[string]string, mode string) *problem.Error {
 	if mode == Disabled {

@@ -12,6 +12,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
+func TestWildcardExclusionWarns(t *testing.T) {
+	got := Warnings(Cluster{Settings: map[string]string{"kv.history.exclude.secrets/*": "true", "kv.history.exclude.vault/": "true"}})
+	if len(got) != 1 || !strings.Contains(got[0].Why, "secrets/*") {
+		t.Errorf("got %+v, want one warning about secrets/*", got)
+	}
+}
+
 // FuzzCheckSetting checks that the provider accepts exactly the settings that the engine accepts.
 func FuzzCheckSetting(f *testing.F) {
 	f.Add(SettingMaxSync, "20s")
