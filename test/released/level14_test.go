@@ -5,6 +5,7 @@ package released
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -71,6 +72,12 @@ func (s dataset) checkUndo(t *testing.T, p *process) {
 // checkUndoOfAChange raises the level, and undoes deletions that the release has recorded in a snapshot and in its log.
 func checkUndoOfAChange(t *testing.T, p *process) {
 	t.Helper()
+	if !decode[api.KVHistory](t, p.must(t, "GET", "/v1/kv-history/any", "")).CanUndo {
+		_, err := p.as(t, managementToken, "PUT", "/v1/kv-undo/?change=2", "")
+		if err == nil || !strings.Contains(err.Error(), "operator level -raise") {
+			t.Errorf("an undo below its level: %v, want the advice to raise the level", err)
+		}
+	}
 	p.eventually(t, "PUT", "/v1/operator/level", "")
 	for _, s := range stored {
 		history := decode[api.KVHistory](t, p.must(t, "GET", s.expand("/v1/kv-history/@/deleted?latest-deletion"), ""))
