@@ -198,6 +198,9 @@ func (d driftCheck) permissionsIn(guide string) (all []string) {
 			}
 		}
 	}
+	if len(all) == 0 {
+		d.t.Fatalf("the guide %s has no table of permissions", guide)
+	}
 	return all
 }
 
