@@ -22,11 +22,14 @@ import (
 
 // Timeouts.
 const (
-	responseTimeout  = 5 * time.Second  // for a running agent's response
-	readyTimeout     = 15 * time.Second // for a new agent's first response
-	agentGracePeriod = 5 * time.Second  // between SIGTERM and SIGKILL for an agent
-	killTimeout      = 5 * time.Second  // for a process to exit after SIGKILL
+	responseTimeout  = 5 * time.Second // for a running agent's response
+	agentGracePeriod = 5 * time.Second // between SIGTERM and SIGKILL for an agent
+	killTimeout      = 5 * time.Second // for a process to exit after SIGKILL
 )
+
+// readyTimeout limits the wait for a new agent's first response. An agent first locks its binary in memory and hashes it,
+// which is slow on a busy machine. An agent that exits is reported immediately.
+const readyTimeout = time.Minute
 
 var (
 	errAgentEnded  = errors.New("the agent exited")
