@@ -6,8 +6,10 @@
 package operatorhttp
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"net/http"
 	"slices"
@@ -19,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // Backend is the part of a node that the endpoints use.
@@ -136,10 +139,35 @@ func (e *Endpoints) Settings(w http.ResponseWriter, r *http.Request, p *request.
 		return err
 	}
 	// Settings are stored in the partition "default", regardless of ?partition.
-	if err := request.ResultError(e.guard.Apply(r.Context(), "default", cmd)); err != nil {
+	res, err := e.guard.Apply(r.Context(), "default", cmd)
+	if res.Code == kv.CodeUnknownSetting {
+		res.Message = cmp.Or(levelAdvice(change.Settings), res.Message)
+	}
+	if err := request.ResultError(res, err); err != nil {
 		return err
 	}
 	return request.WriteJSON(w, true, p.Pretty)
+}
+
+// levelAdvice explains a change that the state machine has refused for an unknown name. The state machine cannot, because its
+// results must equal those of older versions. The advice is empty if this version does not know one of the names either.
+func levelAdvice(change map[string]*string) (advice string) {
+	var highest uint64
+	for _, name := range slices.Sorted(maps.Keys(change)) {
+		setting, known := settings.Lookup(name)
+		level := setting.Level
+		if family, _ := settings.FamilyOf(name); family != nil {
+			level, known = family.Level, true
+		}
+		if !known {
+			return ""
+		}
+		if level > highest {
+			highest = level
+			advice = fmt.Sprintf("the setting %q requires format level %d: once all servers are upgraded, run `holdfast operator level -raise`", name, level)
+		}
+	}
+	return advice
 }
 
 var keyOps = map[string]gossip.KeyOp{
