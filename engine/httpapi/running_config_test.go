@@ -30,3 +30,29 @@ func TestRunningConfigStaysOnLoopback(t *testing.T) {
 		}
 	}
 }
+
+func TestRunningConfigNeedsATokenFromOtherHosts(t *testing.T) {
+	g := startGuarded(t, "deny")
+	g.access.Node = configured{}.Stores()
+	g.access.Node.Node = "n1"
+	for _, tc := range []struct {
+		from, token string
+		want        bool
+	}{
+		{"127.0.0.1:1", "", true},
+		{"[::1]:1", "", true},
+		{"@", "", true},
+		{"192.0.2.1:1", "", false},
+		{"192.0.2.1:1", "unknown", false},
+		{"192.0.2.1:1", g.token("other", `agent "n2" { policy = "read" }`), false},
+		{"192.0.2.1:1", g.token("own", `agent "n1" { policy = "read" }`), true},
+	} {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/_status/stores?token="+tc.token, http.NoBody)
+		r.RemoteAddr = tc.from
+		w := httptest.NewRecorder()
+		g.ServeHTTP(w, r)
+		if got := strings.Contains(w.Body.String(), "/etc/engine.json"); got != tc.want || w.Code != http.StatusOK {
+			t.Errorf("%+v: %d %s", tc, w.Code, w.Body)
+		}
+	}
+}

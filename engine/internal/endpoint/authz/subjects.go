@@ -51,6 +51,12 @@ func (g *Guard) ReadableProblems(ctx context.Context, problems []api.Problem) []
 	})
 }
 
+// MayReadConfig reports whether the caller of a status may read a node's configuration, as in /v1/agent/self.
+func (g *Guard) MayReadConfig(ctx context.Context, node string) bool {
+	id, err := g.statusReader(ctx)
+	return err == nil && id.May(acl.Agent, node, acl.Read)
+}
+
 func (g *Guard) statusReader(ctx context.Context) (*acl.Identity, error) {
 	if g.Setup.IsOwner(secretIn(ctx)) {
 		return acl.Manager(acl.OwnerName), nil

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"net/netip"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
@@ -53,7 +54,7 @@ func (e *Endpoints) Ready(w http.ResponseWriter, _ *http.Request, _ *request.Par
 
 func (e *Endpoints) Stores(w http.ResponseWriter, r *http.Request, p *request.Params) error {
 	s := e.cfg.Backend.Stores()
-	if r.TLS != nil || request.OriginOf(r.Context()) != nil { // hide the configuration, because this route needs no token
+	if s.Config != nil && !e.showsConfig(r, s.Node) {
 		s.Config = nil
 	}
 	s.Problems = e.guard.ReadableProblems(r.Context(), s.Problems)
@@ -61,6 +62,17 @@ func (e *Endpoints) Stores(w http.ResponseWriter, r *http.Request, p *request.Pa
 		s.Stores = []api.Store{}
 	}
 	return request.WriteJSON(w, s, p.Pretty)
+}
+
+// showsConfig reports whether a status includes the running configuration. The host agent compares that with its spec, over
+// loopback and without a token.
+func (e *Endpoints) showsConfig(r *http.Request, node string) bool {
+	if r.TLS != nil || request.OriginOf(r.Context()) != nil {
+		return false
+	}
+	peer, err := netip.ParseAddrPort(r.RemoteAddr)
+	local := err != nil || peer.Addr().IsLoopback() // a Unix socket has no IP address
+	return local || e.guard.MayReadConfig(r.Context(), node)
 }
 
 func (e *Endpoints) ClusterStatus(w http.ResponseWriter, r *http.Request, p *request.Params) error {
