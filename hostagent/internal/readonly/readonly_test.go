@@ -60,7 +60,12 @@ func (n *node) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	if n.down.Load() {
 		panic(http.ErrAbortHandler)
 	}
+	settings := api.Settings{Set: []string{"visible"}}
+	if r.Header.Get(api.HideSecretsHeader) == "" {
+		settings.Set = append(settings.Set, "rate.token."+secret)
+	}
 	response, ok := map[string]any{
+		"/v1/operator/settings":     settings,
 		"/v1/kv/app/key":            []api.KVPair{{Key: "visible", Value: []byte(secret), Session: secret}},
 		"/v1/acl/token/" + accessor: api.ACLToken{Description: "visible", SecretID: secret, Hash: secret},
 		"/v1/acl/auth-method/k8s":   api.ACLAuthMethod{Name: "visible", Type: api.AuthMethodKubernetes, Config: json.RawMessage(`{"ServiceAccountJWT": "` + secret + `"}`)},
@@ -111,7 +116,7 @@ func request(t *testing.T, s *httptest.Server, line string) (status int, body st
 func TestReadsHaveNoSecrets(t *testing.T) {
 	_, s := start(t)
 	for _, path := range []string{
-		"/v1/status", "/v1/pending", "/v1/pki/cas", observer.ClaimPath, "/v1/kv/app/key?consistent=&partition=p2",
+		"/v1/status", "/v1/pending", "/v1/pki/cas", observer.ClaimPath, "/v1/kv/app/key?consistent=&partition=p2", "/v1/operator/settings",
 		"/v1/acl/token/" + accessor, "/v1/acl/auth-method/k8s", "/v1/acl/auth-method/jwt", "/v1/acl/policy/name/app", "/v1/acl/policy/name/a/b",
 	} {
 		status, body := request(t, s, "GET "+path)

@@ -225,6 +225,28 @@ func TestEventsOfWrites(t *testing.T) {
 	}
 }
 
+// Below level 16 the log lacks the author, so the server that has received the request adds it.
+func TestAuthorBelowLevel16(t *testing.T) {
+	s := newServer(t, "", nil)
+	s.state = kv.New()
+	s.apply(kv.Command{Op: kv.OpLevel, Index: 15})
+	var audit bytes.Buffer
+	s.cfg.Audit = hclog.New(&hclog.LoggerOptions{Output: &audit})
+	s.cfg.HideSecrets = strings.NewReplacer("s3cret", "hidden").Replace
+	res := s.apply(kv.Command{Op: kv.OpPut, Key: "app/a"}, kv.Command{Op: kv.OpDeleteTree, Key: "app/", Author: kv.Author{Accessor: "x", Node: "web"}})
+	s.want(api.TimelineDeletion, `a recursive deletion of "app/" removed 1 key`)
+
+	author := api.TimelineAuthor{Accessor: "x", Description: "replaces s3cret", Node: "web", Address: "192.0.2.7"}
+	s.Attribute("default", kv.OpDeleteTree, res.Index, author)
+	author.Description = "replaces hidden"
+	if diff := cmp.Diff(&author, s.read(api.TimelineDeletion).Events[0].Author); diff != "" {
+		t.Error(diff)
+	}
+	if text := audit.String(); strings.Count(text, "\n") != 1 || !strings.Contains(text, author.Description) {
+		t.Errorf("the audit log is %q", text)
+	}
+}
+
 // A single deletion is saved with its author at once, and a series does not cause a write for each.
 func TestSingleDeletionIsSavedAtOnce(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
