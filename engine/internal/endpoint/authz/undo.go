@@ -64,7 +64,7 @@ type UndoPlanner struct {
 }
 
 // Index returns the index of the state.
-func (p UndoPlanner) Index() uint64 { return p.history.Index() }
+func (p *UndoPlanner) Index() uint64 { return p.history.Index() }
 
 // UndoPlanner returns the planner for the changes within keys.
 func (g *Guard) UndoPlanner(ctx context.Context, partition string, keys kv.KeySpan, c contract.Consistency) (p UndoPlanner, m contract.Meta, err error) {
