@@ -29,7 +29,7 @@ import (
 // An undoSite is a cluster with side disks, TLS and default deny.
 type undoSite struct {
 	*Cluster
-	web *api.Client // calls a client node
+	web, limited *api.Client // call a client node; limited may not write all keys
 }
 
 func newUndoSite(t *testing.T, configure ...func(*node.Config)) *undoSite {
@@ -45,10 +45,17 @@ func newUndoSite(t *testing.T, configure ...func(*node.Config)) *undoSite {
 		cfg.Security, cfg.HTTPSAddress = issue(clientNodeRole, "web"), "127.0.0.1:0"
 	})
 	s.awaitResponse(web, "/v1/catalog/nodes"+asRoot, `"web"`)
-	client, err := s.newAPI(api.Config{Addresses: []string{web.HTTPAddr()}, Header: http.Header{"X-Consul-Token": {"root"}}})
-	s.must(err)
-	t.Cleanup(client.Close)
-	s.web = client
+	const limited = "00000000-0000-4000-8000-000000000100"
+	const rules = `operator = "read", key_prefix "" { policy = "write" }, key "hidden" { policy = "deny" }`
+	s.expectResponse(web, "PUT /v1/acl/policy"+asRoot, fmt.Sprintf(`{"Name": "limited", "Rules": %q}`, rules), http.StatusOK, "")
+	s.expectResponse(web, "PUT /v1/acl/token"+asRoot, fmt.Sprintf(`{"SecretID": %q, "Policies": [{"Name": "limited"}]}`, limited), http.StatusOK, "")
+	withToken := func(token string) *api.Client {
+		client, err := s.newAPI(api.Config{Addresses: []string{web.HTTPAddr()}, Header: http.Header{"X-Consul-Token": {token}}})
+		s.must(err)
+		t.Cleanup(client.Close)
+		return client
+	}
+	s.web, s.limited = withToken("root"), withToken(limited)
 	return s
 }
 
@@ -210,7 +217,7 @@ func TestStagedUndoUnderFaults(t *testing.T) {
 
 func (l *lostTree) undoUnder(fault undoFault, rival *lostTree) {
 	leader, follower := l.Leader("default"), l.Follower("default")
-	client := l.web
+	client := l.limited
 	if fault.follower {
 		client = l.apiClientWithToken("root", follower)
 	}

@@ -32,7 +32,8 @@ func (e *Endpoints) revert(ctx context.Context, partition string, guard *kv.KeyS
 	}
 	var res kv.Result
 	var err error
-	revert := kv.Revert{Index: plan.Index, Guard: guard, Stage: rand.Text(), Yields: e.guard.StageYields(ctx)}
+	revert := kv.Revert{Index: plan.Index, Guard: guard, Stage: rand.Text()}
+	revert.Yields = e.guard.StageYields(ctx) && !relay.Retried(ctx) // the active stage may be that of the earlier attempt
 	for cmd := range revert.Commands(plan.Differences) {
 		res, err = e.applyRestore(ctx, partition, cmd)
 		if err != nil {
