@@ -112,8 +112,8 @@ type NodeStores struct {
 	Departures []Departure `json:"departures,omitempty"`
 	// SetupPending means that the cluster accepts no clients until its restore and ACL setup are complete.
 	SetupPending bool `json:"setup_pending,omitempty"`
-	// Config is the configuration that this process runs with. It is only reported over plain HTTP, which is always
-	// on loopback, and not by older versions.
+	// Config is the configuration that this process runs with. It is only reported over plain HTTP, to a local caller
+	// or one with agent:read, and not by older versions.
 	Config *RunningConfig `json:"config,omitempty"`
 	// Unauthenticated is true if other machines can use the node's server port without a certificate.
 	Unauthenticated bool `json:"unauthenticated_server_port,omitempty"`

@@ -42,6 +42,7 @@ func TestRunningConfigNeedsATokenFromOtherHosts(t *testing.T) {
 		{"127.0.0.1:1", "", true},
 		{"[::1]:1", "", true},
 		{"@", "", true},
+		{"garbled", "", false},
 		{"192.0.2.1:1", "", false},
 		{"192.0.2.1:1", "unknown", false},
 		{"192.0.2.1:1", g.token("other", `agent "n2" { policy = "read" }`), false},

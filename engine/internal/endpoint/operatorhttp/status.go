@@ -64,14 +64,17 @@ func (e *Endpoints) Stores(w http.ResponseWriter, r *http.Request, p *request.Pa
 	return request.WriteJSON(w, s, p.Pretty)
 }
 
+// unixPeer is the address of a client of a Unix socket on Linux.
+const unixPeer = "@"
+
 // showsConfig reports whether a status includes the running configuration. The host agent compares that with its spec, over
 // loopback and without a token.
 func (e *Endpoints) showsConfig(r *http.Request, node string) bool {
 	if r.TLS != nil || request.OriginOf(r.Context()) != nil {
 		return false
 	}
-	peer, err := netip.ParseAddrPort(r.RemoteAddr)
-	local := err != nil || peer.Addr().IsLoopback() // a Unix socket has no IP address
+	peer, _ := netip.ParseAddrPort(r.RemoteAddr) // an invalid address is not loopback
+	local := peer.Addr().IsLoopback() || r.RemoteAddr == unixPeer
 	return local || e.guard.MayReadConfig(r.Context(), node)
 }
 
