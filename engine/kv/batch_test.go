@@ -7,6 +7,8 @@ import (
 	"bufio"
 	"bytes"
 	"errors"
+	"os"
+	"path/filepath"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -125,6 +127,7 @@ func FuzzDecodeBatch(f *testing.F) {
 	f.Add(sessionsBatch())
 	f.Add(catalogBatch(f))
 	f.Add(objectBatch(f))
+	addGoldenSeeds(f, "batch")
 	f.Add(historyBatch(newRecording(f, 1<<20)))
 	f.Fuzz(func(t *testing.T, entry []byte) {
 		cmds, err := DecodeBatch(entry)
@@ -203,6 +206,7 @@ func FuzzRestore(f *testing.F) {
 		f.Fatal(err)
 	}
 	f.Add(buf.Bytes())
+	addGoldenSeeds(f, "snapshot")
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m := New()
 		if m.Restore(bytes.NewReader(b)) == nil {
@@ -243,4 +247,19 @@ func FuzzRestoreRecord(f *testing.F) {
 			}
 		}
 	})
+}
+
+// addGoldenSeeds seeds a fuzzer with the golden files of every format level.
+func addGoldenSeeds(f *testing.F, kind string) {
+	paths, err := filepath.Glob(filepath.Join("testdata", kind+".*golden"))
+	if len(paths) == 0 {
+		f.Fatalf("no golden files of the kind %q: %v", kind, err)
+	}
+	for _, path := range paths {
+		seed, err := os.ReadFile(path)
+		if err != nil {
+			f.Fatal(err)
+		}
+		f.Add(seed)
+	}
 }
