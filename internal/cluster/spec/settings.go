@@ -100,7 +100,7 @@ func CheckSettingCounts(set map[string]string) *problem.Error {
 func wildcardExclusions(set map[string]string) (all []problem.Error) {
 	for _, prefix := range settings.ExcludedFromHistory(set) {
 		if strings.Contains(prefix, "*") {
-			all = append(all, problem.Error{Field: "settings", What: "An excluded prefix has no wildcards",
+			all = append(all, problem.Error{Field: "settings", What: "Excluded prefixes do not support wildcards",
 				Why:  fmt.Sprintf("settings[%q] matches only keys with a literal asterisk: the history keeps the old values of all others", settings.HistoryExclude+prefix),
 				Next: fmt.Sprintf("Write only the start of the keys, as in %q.", settings.HistoryExclude+"secrets/")})
 		}
