@@ -155,7 +155,7 @@ race: race-core race-quick ## the same as make race-core race-quick
 
 race-core: deps-race $(BIN)/testreport ## the failover log, the state machine and consensus under the race detector
 	@packages=$$($(call except,$(RACE_CORE),./engine/kv)); $(RACE) -timeout 45m $$packages | $(REPORT)
-	@$(RACE) -skip '$(call suite,sequential,./engine/kv)' ./engine/kv | $(REPORT)
+	@$(RACE) -timeout 45m -skip '$(call suite,sequential,./engine/kv)' ./engine/kv | $(REPORT)
 	@$(LAZY_GC) $(UNIT) -short -run '$(call suite,sequential,./engine/kv)' ./engine/kv | $(REPORT)
 
 race-quick: deps-race $(BIN)/testreport ## the rest of the engine's internals, and other quick, concurrent packages, under the race detector

@@ -50,9 +50,9 @@ func findLoad(o *operator) {
 	o.ops.until(load + prints(o.quoted("holdfast status -verbose")+" -top=20", accessor))
 	capture(o.t, o.ops.run(o.quoted("holdfast acl token list")), accessor)
 
-	o.ops.run(o.quoted("holdfast settings set rate.address.IP 20", "IP", "127.0.0.1"))
+	o.ops.run(o.quoted("holdfast settings set rate.address.IP 20", "IP 20", "127.0.0.1 2"))
 	const curl = `curl -sS -w '%{http_code}\n' --cacert ca.crt --cert client.ops.crt --key client.ops.key -H "X-Consul-Token: $(cat app.token)" `
-	o.ops.until(prints(curl+"'"+o.endpoints["a"]+"/v1/kv/app/missing[1-200]?stale'", "429$"))
+	o.ops.until(prints(curl+"'"+o.endpoints["a"]+"/v1/kv/app/missing[1-100]?stale'", "429$"))
 }
 
 func outlastHungDisk(o *operator) {

@@ -40,8 +40,8 @@ func upgradeDeployment(t *testing.T, before, now string) {
 		for s, lines := range written {
 			for _, p := range d.nodes() {
 				want := lines
-				if d.mayRespondWith(p, before) {
-					want = slices.DeleteFunc(slices.Clone(lines), unreleasedField.MatchString)
+				if released < gapsLevel && d.mayRespondWith(p, before) {
+					want = slices.DeleteFunc(slices.Clone(lines), gapsField.MatchString)
 				}
 				containsAll(t, fmt.Sprintf("stage %s, node %s", name, p.name), slices.Concat(s.read(t, p), s.readLocal(t, d)), want)
 				s.checkEnforced(t, p)
@@ -112,8 +112,11 @@ func upgradeDeployment(t *testing.T, before, now string) {
 	waitEqualHashes(t, d.servers)
 }
 
-// unreleasedField matches the lines of a dataset that no release returns.
-var unreleasedField = regexp.MustCompile(`^/v1/kv-history/\S+: Gaps\.\d+ = `)
+// gapsLevel is the highest format level of the first release that lists the gaps of a history.
+const gapsLevel = 16
+
+// gapsField matches those lines of a dataset.
+var gapsField = regexp.MustCompile(`^/v1/kv-history/\S+: Gaps\.\d+ = `)
 
 // mayRespondWith reports whether a node's responses may come from a binary. The client node relays those of any server.
 func (d *deployment) mayRespondWith(p *process, binary string) bool {
