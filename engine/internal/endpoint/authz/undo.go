@@ -50,7 +50,7 @@ func (g *Guard) AdmitStage(ctx context.Context, keys kv.KeySpan) error {
 	return mayUseHistory(id, keys, acl.Read)
 }
 
-// StageYields returns kv.Revert.Yields for the caller. Only one who may write all keys can displace the stage of another.
+// StageYields reports whether the caller's first attempt yields to an active stage. It does unless it may write all keys.
 func (g *Guard) StageYields(ctx context.Context) bool {
 	id, err := g.Identity(ctx)
 	return err != nil || !id.MayAll(acl.Key, "", acl.Write)
