@@ -5,13 +5,13 @@ package sim
 
 import (
 	"cmp"
-	"fmt"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
 )
 
 const (
@@ -65,7 +65,7 @@ func (s *machine) config(p *process) node.Config {
 	cfg.Disks = s.disks
 	cfg.Timing = s.timing()
 	cfg.Failover = s.failover()
-	cfg.Locality = fmt.Sprint("zone=", s.index%minServers)
+	cfg.Locality = schedule.LocalityOf(s.name)
 	cfg.LeaderPlacement.PreferredLocality = c.Preferred
 	cfg.RaftLogStore.Backend = c.Backend
 	cfg.RaftLogStore.WAL.SegmentSizeMB = 1 // the minimum, so that logs rotate

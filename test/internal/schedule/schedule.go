@@ -18,6 +18,7 @@
 package schedule
 
 import (
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
@@ -79,7 +80,7 @@ type Cluster struct {
 	QuickAutopilot    bool          `key:"quick-autopilot"` // servers are replaced and promoted within seconds
 	DemoteAfter       time.Duration `key:"demote-after"`
 	Expect            []int         `key:"expect"`    // bootstrap_expect of each server; they then maintain their lists by gossip
-	Preferred         string        `key:"preferred"` // the locality of leaders: zone=0 has a and d, and zone=1 has b and e
+	Preferred         string        `key:"preferred"` // the locality of leaders; see LocalityOf
 
 	FullLoad bool   `key:"full-load"` // clients use every feature, and not only single keys
 	Seed     uint64 `key:"seed"`      // of the clients
@@ -158,3 +159,8 @@ const (
 	LoseSome Loss = "some"
 	LoseNone Loss = "none"
 )
+
+// LocalityOf returns the locality of a server. The servers take turns among three zones.
+func LocalityOf(server string) string {
+	return fmt.Sprint("zone=", slices.Index(ServerNames, server)%3)
+}

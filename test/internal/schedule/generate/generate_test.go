@@ -34,3 +34,25 @@ func TestSchedulesReadBack(t *testing.T) {
 		}
 	}
 }
+
+// Without a server there, the status is rightly degraded, and the judge would wait in vain for a healthy cluster.
+func TestAServerStaysInThePreferredLocality(t *testing.T) {
+	for seed := range uint64(300) {
+		s := Random(seed, 8, Membership)
+		servers := map[string]int{}
+		for _, server := range schedule.ServerNames[:s.Cluster.Servers] {
+			servers[schedule.LocalityOf(server)]++
+		}
+		for _, e := range s.Events {
+			switch e.Verb {
+			case schedule.Add:
+				servers[schedule.LocalityOf(e.On[0])]++
+			case schedule.Remove:
+				servers[schedule.LocalityOf(e.On[0])]--
+			}
+			if s.Cluster.Preferred != "" && servers[s.Cluster.Preferred] == 0 {
+				t.Fatalf("seed %d leaves no server in %s", seed, s.Cluster.Preferred)
+			}
+		}
+	}
+}

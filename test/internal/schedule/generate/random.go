@@ -247,7 +247,7 @@ func (r *randomScript) shrink(outdated names) {
 		server = chance.Pick(r.rnd, r.members...)
 	}
 	switch {
-	case len(r.members) > minServers && r.oneIn(3):
+	case len(r.members) > minServers && r.oneIn(3) && r.keepsPreferredLocality(server):
 		r.do(schedule.Remove, server)
 		r.members = without(r.members, server)
 	case !slices.Contains(outdated, server) && !r.oneIn(8):
@@ -255,6 +255,12 @@ func (r *randomScript) shrink(outdated names) {
 	default:
 		r.add(event{Verb: schedule.Transfer, On: names{server}, Partition: r.partition()})
 	}
+}
+
+// keepsPreferredLocality reports whether the preferred locality, if any, has a server after a removal. A plan requires the same.
+func (r *randomScript) keepsPreferredLocality(removed string) bool {
+	preferred := func(server string) bool { return schedule.LocalityOf(server) == r.Cluster.Preferred }
+	return r.Cluster.Preferred == "" || slices.ContainsFunc(without(r.members, removed), preferred)
 }
 
 // recoverCluster loses a majority, recovers the survivors with peers.json, and replaces the lost servers.
