@@ -98,6 +98,9 @@ func Paired(p Pair) schedule.Schedule {
 	if second.needsVote && p.Servers >= minServers && (p.Fault.Blocks() || p.Fault.Delays()) { // one working disk is enough
 		s.add(event{Verb: schedule.Put, Text: "despite-both"})
 	}
+	if second.finish != nil {
+		second.finish(s)
+	}
 	return s.Schedule
 }
 

@@ -20,9 +20,9 @@ const RollingRestart Second = "rolling-restart"
 const behindLabel = "behind"
 
 var seconds = map[Second]struct {
-	servers        []int // the sizes of cluster in which it can occur; five servers leave no spare machine
-	prepare, begin func(*pairScript)
-	needsVote      bool // the victim keeps running, and every majority includes it
+	servers                []int // the sizes of cluster in which it can occur; five servers leave no spare machine
+	prepare, begin, finish func(*pairScript)
+	needsVote              bool // the victim keeps running, and every majority includes it
 }{
 	"peer-fails":            {servers: []int{2, 3, 5}, begin: (*pairScript).killPeers, needsVote: true},
 	"witness-returns-late":  {servers: []int{3, 5}, prepare: (*pairScript).killPeers, begin: (*pairScript).returnLate},
@@ -32,7 +32,7 @@ var seconds = map[Second]struct {
 	"power-cut":             {servers: []int{1, 2, 3, 5}, begin: (*pairScript).cutAllPower},
 	"copy":                  {servers: []int{2, 3}, begin: (*pairScript).copyPeer},
 	"addition":              {servers: []int{1, 2, 3}, begin: (*pairScript).addSpare},
-	"removal":               {servers: []int{3, 5}, begin: (*pairScript).removePeer},
+	"removal":               {servers: []int{3, 5}, begin: (*pairScript).removePeer, finish: (*pairScript).allowRepair},
 	RollingRestart:          {servers: []int{1, 2, 3, 5}, begin: (*pairScript).restartInTurn},
 }
 
@@ -43,6 +43,13 @@ func (s *pairScript) killPeers() { s.do(schedule.Kill, s.peers...) }
 func (s *pairScript) addSpare() { s.do(schedule.Add, s.spare()) }
 
 func (s *pairScript) removePeer() { s.do(schedule.Remove, peer) }
+
+// allowRepair adds the third server that a damaged one asks for, if the removal has left two voters before the repair.
+func (s *pairScript) allowRepair() {
+	if s.Fault.Damages() && s.Moment != LongAfter && s.Servers-1 < minServers {
+		s.addSpare()
+	}
+}
 
 func (s *pairScript) reconnect() { s.end(behindLabel) }
 
