@@ -116,6 +116,9 @@ func TestAccKilledSteps(t *testing.T) {
 		}
 		for {
 			steps := tf.planned()
+			for i, step := range steps { // an apply reports a conversion without its condition
+				steps[i] = strings.TrimSuffix(step, ", unless it is already converted")
+			}
 			// A plan lists the worst step first. Killing the apply there would complete all earlier steps.
 			slices.SortStableFunc(steps, func(a, b string) int { return phaseOf(a) - phaseOf(b) })
 			i := slices.IndexFunc(steps, isDue)

@@ -46,7 +46,9 @@ func Check(steps []string, happened map[string]Events, succeeded bool) error {
 			}
 		}
 		e := happened[node]
-		leaves, restarts := says(": leave the cluster"), says(": restart engine (", ": convert its log")
+		leaves := says(": leave the cluster")
+		converts := says(": convert its log")
+		restarts := says(": restart engine (") || converts && !says("unless it is already converted")
 		mayReplace := says("replace the machine if necessary", ": create,", ": create in")
 		compare("the node is removed", e.Removed, leaves, false)
 		if leaves {
@@ -58,7 +60,7 @@ func Check(steps []string, happened map[string]Events, succeeded bool) error {
 			continue
 		}
 		mayRestart := mayReplace || says("restart the engine if", " start engine", "create machine", "damaged store")
-		compare("the engine is stopped", e.EngineStops > 0, false, restarts || mayRestart)
+		compare("the engine is stopped", e.EngineStops > 0, false, restarts || converts || mayRestart)
 		compare("the engine is restarted", e.EngineStarts > 0, restarts, true)
 		if succeeded && e.EngineStops > 1 && !mayRestart {
 			errs = append(errs, fmt.Errorf("node %s: the engine was stopped %d times for one step", node, e.EngineStops))

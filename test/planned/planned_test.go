@@ -11,6 +11,8 @@ import (
 
 func TestCheck(t *testing.T) {
 	const restart, stop = "node a: restart engine (its new binary)", "node a: gce: stop machine x-a; start machine x-a"
+	const convert = "node a: convert its log from wal to boltdb (a restart of the engine)"
+	const mayConvert = convert + ", unless it is already converted"
 	once := Events{EngineStops: 1, EngineStarts: 1}
 	for _, tc := range []struct {
 		name, step    string
@@ -25,6 +27,9 @@ func TestCheck(t *testing.T) {
 		{"two restarts for one", restart, Events{EngineStops: 2, EngineStarts: 2}, true, false},
 		{"a missing restart", restart, Events{}, true, false},
 		{"a missing restart after a failure", restart, Events{}, false, true},
+		{"a missing conversion", convert, Events{}, true, false},
+		{"a possible conversion that is necessary", mayConvert, once, true, true},
+		{"a possible conversion that is unnecessary", mayConvert, Events{}, true, true},
 		{"a planned stop", stop, Events{MachineStopped: true}, true, true},
 		{"a replacement for a stop", stop, Events{MachineStopped: true, MachineDeleted: true}, true, false},
 		{"an unplanned removal", restart, Events{Removed: true}, false, false},

@@ -109,7 +109,7 @@ func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []
 		add(restart.plannedFor(n.Revision))
 	}
 	if restart.Convert != "" {
-		add(restart.Operation())
+		add(restart.plannedConversion(n))
 	}
 	return ops
 }
