@@ -116,8 +116,8 @@ func TestAccKilledSteps(t *testing.T) {
 		}
 		for {
 			steps := tf.planned()
-			for i, step := range steps { // an apply reports a conversion without its condition
-				steps[i] = strings.TrimSuffix(step, ", unless it is already converted")
+			for i, step := range steps { // an apply reports only the steps that are necessary
+				steps[i] = strings.Replace(step, planned.IfNecessary, "", 1)
 			}
 			// A plan lists the worst step first. Killing the apply there would complete all earlier steps.
 			slices.SortStableFunc(steps, func(a, b string) int { return phaseOf(a) - phaseOf(b) })

@@ -16,6 +16,9 @@ import (
 	"strings"
 )
 
+// IfNecessary follows a step that an interrupted apply may have completed.
+const IfNecessary = ", if still necessary"
+
 // Events is what a node, or the emulator, recorded during one apply.
 type Events struct {
 	// EngineStops counts how often the agent stopped the engine, and EngineStarts how often it started one.
@@ -30,13 +33,11 @@ type Events struct {
 // it also returns an error for each such event that the steps announce but that did not happen.
 func Check(steps []string, happened map[string]Events, succeeded bool) error {
 	steps = PerNode(steps)
+	certain := slices.DeleteFunc(slices.Clone(steps), func(step string) bool { return strings.Contains(step, IfNecessary) })
 	var errs []error
 	for _, node := range slices.Sorted(maps.Keys(happened)) {
-		says := func(phrases ...string) bool {
-			return slices.ContainsFunc(steps, func(step string) bool {
-				return strings.HasPrefix(step, "node "+node+": ") && slices.ContainsFunc(phrases, func(p string) bool { return strings.Contains(step, p) })
-			})
-		}
+		says := func(phrases ...string) bool { return mentions(steps, node, phrases) }
+		promises := func(phrases ...string) bool { return mentions(certain, node, phrases) }
 		compare := func(what string, did, must, may bool) {
 			switch {
 			case did && !must && !may:
@@ -48,7 +49,7 @@ func Check(steps []string, happened map[string]Events, succeeded bool) error {
 		e := happened[node]
 		leaves := says(": leave the cluster")
 		converts := says(": convert its log")
-		restarts := says(": restart engine (") || converts && !says("unless it is already converted")
+		restarts := promises(": restart engine (", ": convert its log")
 		mayReplace := says("replace the machine if necessary", ": create,", ": create in")
 		compare("the node is removed", e.Removed, leaves, false)
 		if leaves {
@@ -70,6 +71,13 @@ func Check(steps []string, happened map[string]Events, succeeded bool) error {
 		errs = append(errs, fmt.Errorf("the plan was:\n  %s", strings.Join(steps, "\n  ")))
 	}
 	return errors.Join(errs...)
+}
+
+// mentions reports whether a step of the node contains one of the phrases.
+func mentions(steps []string, node string, phrases []string) bool {
+	return slices.ContainsFunc(steps, func(step string) bool {
+		return strings.HasPrefix(step, "node "+node+": ") && slices.ContainsFunc(phrases, func(p string) bool { return strings.Contains(step, p) })
+	})
 }
 
 var sharedStep = regexp.MustCompile(`^(.*?)\bnodes ((?:[\w.-]+, )+[\w.-]+): (.*)$`)

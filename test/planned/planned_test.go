@@ -12,7 +12,7 @@ import (
 func TestCheck(t *testing.T) {
 	const restart, stop = "node a: restart engine (its new binary)", "node a: gce: stop machine x-a; start machine x-a"
 	const convert = "node a: convert its log from wal to boltdb (a restart of the engine)"
-	const mayConvert = convert + ", unless it is already converted"
+	const mayConvert = convert + IfNecessary
 	once := Events{EngineStops: 1, EngineStarts: 1}
 	for _, tc := range []struct {
 		name, step    string

@@ -44,17 +44,6 @@ func (s Restart) plannedFor(agent build.Revision) Operation {
 	return o
 }
 
-// plannedConversion is Operation for a conversion. It is conditional if the agent does not respond: the backend is then
-// the last one that was seen, and an interrupted apply may have converted the log since.
-func (s Restart) plannedConversion(n NodeBaseline) Operation {
-	o := s.Operation()
-	if !n.Responds {
-		o.Conditional = true
-		o.Text += ", unless it is already converted"
-	}
-	return o
-}
-
 // restart returns the restart that a running engine needs after the given changes to its spec and, if upgrade is set,
 // after its agent gets a new binary.
 func (n NodeBaseline) restart(want spec.Cluster, name string, changes []agentapi.Change, upgrade bool) Restart {

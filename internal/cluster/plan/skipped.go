@@ -8,8 +8,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -67,18 +65,6 @@ func (o Operation) requested() bool {
 		return !o.Conditional || len(o.Reasons) > 0
 	}
 	return true
-}
-
-// unseenChanges returns the changes to the spec of a node whose machine was never observed, as far as they follow from the
-// configurations alone.
-func unseenChanges(id string, old, want spec.Cluster, name string) []agentapi.Change {
-	machines := map[string]platform.Machine{}
-	for _, node := range slices.Concat(old.Names(), want.Names()) {
-		machines[node] = platform.Machine{Stores: make([]platform.Directory, max(len(old.Stores), len(want.Stores)))}
-	}
-	had, _ := old.NodeSpec(id, name, machines)
-	gets, _ := want.NodeSpec(id, name, machines)
-	return agentapi.Diff(had, gets)
 }
 
 // Readdressed returns the nodes that are to be reached in another way, or on another machine. If one of them does not

@@ -53,13 +53,14 @@ func For(id string, old, want spec.Cluster, b Baseline) Operations {
 	if !want.KeepLevel && (!b.LevelRaised || slices.ContainsFunc(ops, b.changesBinary)) {
 		ops = append(ops, RaisesLevel(observe.DefaultPartition))
 	}
-	return ops.withDrains(old, want).With(settings(old.Settings, want.Settings)...)
+	ops = ops.withDrains(old, want).withCaveats(b)
+	return ops.With(settings(old.Settings, want.Settings)...)
 }
 
 // nodeOperations returns the operations for a node that stays in the cluster. changes lists the differences between its
 // current spec and the wanted one.
 func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []agentapi.Change) Operations {
-	n := b.Nodes[name]
+	n := b.lastKnown(old, name)
 	ops := append(platformOperations(want.Location, name, b.Platform[name]), moveOperations(old, want, name)...)
 	add := func(o Operation) {
 		o.Node = name
@@ -69,8 +70,7 @@ func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []
 		return !o.Conditional && (o.Effect == EffectCreate || o.Effect == EffectReplace)
 	})
 	if !n.Responds && !newMachine {
-		add(Operation{Kind: KindStartAgent, Effect: EffectRestart, Conditional: true,
-			Text: "reconnect to its agent or start it, and restart the engine if it is out of date or hung"})
+		add(reconnects(name))
 	}
 	upgrade := ""
 	if n.Version != "" || n.Responds {
@@ -109,7 +109,7 @@ func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []
 		add(restart.plannedFor(n.Revision))
 	}
 	if restart.Convert != "" {
-		add(restart.plannedConversion(n))
+		add(restart.Operation())
 	}
 	return ops
 }

@@ -208,19 +208,6 @@ func TestFor(t *testing.T) {
 			},
 			want: []string{"node a: " + reconnect, "node b: start engine"},
 		},
-		"a silent node may have converted its log": {
-			change: func(d *spec.Cluster) {
-				clustertest.SetNode(d, "b", func(n *spec.Node) { n.LogStore.Backend = "boltdb" })
-			},
-			seen: func(o Observation) { o.silence("b") },
-			baseline: func(b *Baseline) {
-				last := b.Nodes["b"]
-				last.Backend = "wal"
-				b.Nodes["b"] = last
-			},
-			want: []string{"node b: " + reconnect, "node b: spec: raft_logstore.backend: wal → boltdb",
-				"node b: convert its log from wal to boltdb (a restart of the engine), unless it is already converted"},
-		},
 		"a deleted machine needs no restart": {
 			ssh: true, change: withoutCache,
 			seen: func(o Observation) {
