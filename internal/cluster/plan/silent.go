@@ -20,19 +20,20 @@ func reconnects(name string) Operation {
 		Text: "reconnect to its agent or start it, and restart the engine if it is out of date or hung"}
 }
 
-// lastKnown returns the baseline of a node. If the log of a silent server was never observed, it is assumed to match old.
+// lastKnown returns the baseline of a node. The log of a server that has never responded is assumed to match old.
 func (b Baseline) lastKnown(old spec.Cluster, name string) NodeBaseline {
 	n := b.Nodes[name]
-	if !n.Responds && n.Backend == "" && !old.Nodes[name].Client {
+	if !n.Responds && n.Version == "" && n.Backend == "" && !old.Nodes[name].Client {
 		n.Backend = old.Nodes[name].LogStore.Backend
 	}
 	return n
 }
 
 // withCaveats qualifies the text of each operation that a silent node may have completed. It does not make them Conditional:
-// they still need their approval, and an apply that must skip them fails.
+// they still need their approval, and an apply that must skip them fails. The replacement of a store keeps its text, because
+// a policy that forbids it may match the whole line.
 func (ops Operations) withCaveats(b Baseline) Operations {
-	skippedIfDone := []Kind{KindUpgrade, KindReplaceStore, KindProvision, KindConvert, KindReboot}
+	skippedIfDone := []Kind{KindUpgrade, KindProvision, KindConvert, KindReboot}
 	for i, o := range ops {
 		if !b.Nodes[o.Node].Responds && !o.Conditional && slices.Contains(skippedIfDone, o.Kind) {
 			ops[i].Text += ", if still necessary"

@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/google/go-cmp/cmp"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -41,7 +43,7 @@ func TestSilentNode(t *testing.T) {
 					}
 				}
 				for _, o := range ops {
-					mayBeDone := o.Node == "b" && o.Kind != KindSpec && !o.Conditional
+					mayBeDone := o.Node == "b" && o.Kind != KindSpec && !o.Conditional && !o.destructive()
 					if strings.HasSuffix(o.Text, ", if still necessary") != mayBeDone {
 						t.Errorf("%q may already be done: %t", o, mayBeDone)
 					}
@@ -83,5 +85,34 @@ func planWithSilentB(t *testing.T, observedBefore bool, combination int) (ops Op
 			kinds = append(kinds, edit.kind)
 		}
 	}
-	return For("an id", old, want, stored(t, b)), kinds
+	u := Update{ID: "an id", Old: old, Want: want, Recorded: new(stored(t, b))}
+	return u.Operations(Observation{}), kinds
+}
+
+func TestSilentNodeWithNewSecrets(t *testing.T) {
+	d := clustertest.OnMachines()
+	d.Provision = []agentapi.Step{{Name: "login", Only: []string{"b"}, Shell: &agentapi.ShellStep{SecretEnv: map[string]string{"KEY": "key"}}}}
+	seen := converged(t, d)
+	seen.silence("b")
+	b := Baseline{Binary: "old", LevelRaised: true}.Next("an id", d, seen)
+	u := Update{ID: "an id", Old: d, Want: d, Recorded: &b, SecretsChanged: true}
+	got := u.Operations(Observation{}).Of(KindProvision).Lines()
+	want := []string{"node b: run provisioning steps, and check its health, if still necessary"}
+	if diff := cmp.Diff(want, got); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// A server whose addition has failed has no log. If its agent then stops, the approved plan must stay valid.
+func TestSilentNodeWithoutLog(t *testing.T) {
+	old, want := clustertest.ThreeNodes(), clustertest.ThreeNodes()
+	clustertest.SetNode(&want, "b", func(n *spec.Node) { n.LogStore.Backend = "boltdb" })
+	seen := converged(t, old)
+	seen.change("b", func(st *agentapi.Status) { *st = agentapi.Status{Agent: st.Agent} })
+	planned := Baseline{LevelRaised: true}.Next("an id", old, seen)
+	seen.silence("b")
+	needed := For("an id", old, want, planned.Next("an id", old, seen))
+	if more := For("an id", old, want, planned).Exceeding(needed); len(more) > 0 {
+		t.Errorf("the plan is stale because of %v", more)
+	}
 }

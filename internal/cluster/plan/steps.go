@@ -53,8 +53,7 @@ func For(id string, old, want spec.Cluster, b Baseline) Operations {
 	if !want.KeepLevel && (!b.LevelRaised || slices.ContainsFunc(ops, b.changesBinary)) {
 		ops = append(ops, RaisesLevel(observe.DefaultPartition))
 	}
-	ops = ops.withDrains(old, want).withCaveats(b)
-	return ops.With(settings(old.Settings, want.Settings)...)
+	return ops.withDrains(old, want).With(settings(old.Settings, want.Settings)...)
 }
 
 // nodeOperations returns the operations for a node that stays in the cluster. changes lists the differences between its

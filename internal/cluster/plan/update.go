@@ -218,8 +218,10 @@ func (u Update) CheckPlatform(seen Observation) (f Findings) {
 
 // Operations returns the steps of the update.
 func (u Update) Operations(seen Observation) Operations {
-	ops := For(u.ID, u.Old.WithZones(seen.Zones), u.Want.WithZones(seen.Zones), u.baseline(seen))
+	base := u.baseline(seen)
+	ops := For(u.ID, u.Old.WithZones(seen.Zones), u.Want.WithZones(seen.Zones), base)
 	ops = u.withSecretSteps(ops)
+	ops = ops.withCaveats(base)
 	if u.Setup {
 		ops = ops.With(Setup(u.Want)...)
 	}
