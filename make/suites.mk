@@ -301,7 +301,7 @@ testedits-terraform: build deps deps-containers terraform $(BIN)/testreport ## a
 
 .PHONY: testgce-project sweep-gce
 GCE_PROJECT_TEST = TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test -vet=off -count=1 -v -timeout 3h ./test/gce
-need = $(if $($(1)),,$(error Set $(1) to $(2); see docs/guides/gce.md))
+need = $(if $($(1)),,$(error Set $(1) to $(2); see contributing/testing.md))
 testgce-project: build terraform ## the same tests in the Google Cloud project HOLDFAST_ACC_GCE_PROJECT, which is billed (SHORT=1; GCE_ARGS="-run Grow")
 	@$(call need,HOLDFAST_ACC_GCE_PROJECT,the ID of a project for tests)$(call need,HOLDFAST_ACC_GCE_SSH_RANGE,this machine's public address with /32)
 	$(GCE_PROJECT_TEST) $(if $(SHORT),-short) $(GCE_ARGS)

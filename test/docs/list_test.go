@@ -37,12 +37,11 @@ var notRun = map[ref]string{
 	{"examples/gce/README.md", "gcloud auth"}:           "needs Google Cloud: gce.TestLife uses the emulator",
 	{guide("gce"), "openssl req"}:                       "needs Google Cloud: gce.TestModule uses the emulator",
 	{guide("gce"), "curl --cacert"}:                     "needs Google Cloud's load balancer and DNS",
-	{guide("gce"), "gcloud secrets"}:                    "needs Google Cloud's Secret Manager",
-	{guide("gce"), "gcloud compute os-login"}:           "needs Google Cloud's OS Login",
-	{guide("gce"), "gcloud kms"}:                        "needs Google Cloud's Key Management Service",
+	{guide("autoscaling"), "gcloud secrets"}:            "needs Google Cloud's Secret Manager",
+	{gceAccess, "gcloud compute os-login"}:              "needs Google Cloud's OS Login",
+	{gceAccess, "gcloud kms"}:                           "needs Google Cloud's Key Management Service",
 	{"examples/modules/aws/README.md", "-replace="}:     "needs AWS: gce.TestForeignMachines replaces machines over SSH",
 	{"examples/modules/azure/README.md", "-replace="}:   "needs Azure: gce.TestForeignMachines replaces machines over SSH",
-	{guide("gce"), "make testgce-project"}:              "needs a Google Cloud project",
 	{"examples/packer/README.md", "packer build"}:       "needs Google Cloud: gce.TestAutoscaledClients uses the emulator",
 	{guide("nomad"), "nomad setup consul"}:              "needs a Nomad cluster: consul.TestNomad",
 	{guide("migrate-from-consul"), "cp -r"}:             needsConsulNodes,
@@ -50,12 +49,16 @@ var notRun = map[ref]string{
 	{guide("migrate-from-consul"), "consul leave"}:      needsConsulNodes,
 	{guide("migrate-from-consul"), "-server=false"}:     needsConsulNodes,
 	{guide("migrate-from-consul"), "consul agent"}:      needsConsulNodes,
-	{guide("failover"), "make drill"}:                   "needs root: the script stall.txtar of the command line stalls all servers",
-	{guide("tls"), "export-pkcs12"}:                     "needs root on a dedicated host: certs.TestExportPKCS12",
+	{console, "export-pkcs12"}:                          "needs root on a dedicated host: certs.TestExportPKCS12",
 	{guide("tls"), "tls revoke web-7"}:                  "the script acl.txtar of the command line runs it",
 }
 
-const releaseFiles = "docs/reference/release-files.md"
+// These pages of the reference have commands.
+const (
+	releaseFiles = "docs/reference/release-files.md"
+	gceAccess    = "docs/reference/gce-access.md"
+	console      = "docs/reference/console.md"
+)
 
 const needsConsulNodes = "needs the machines of a Consul cluster: consul.TestMigrationGuide"
 
@@ -104,7 +107,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// pages returns the README, the guides, the examples' READMEs and the page on a release's files.
+// pages returns the README, the guides, the examples' READMEs and the pages of the reference that have commands.
 func pages(t *testing.T) []string {
 	t.Helper()
 	tree := os.DirFS(root)
@@ -126,7 +129,7 @@ func pages(t *testing.T) []string {
 	if err != nil {
 		t.Fatal(err)
 	}
-	return append(all, "README.md", releaseFiles)
+	return append(all, "README.md", releaseFiles, gceAccess, console)
 }
 
 func TestEveryBlockIsListed(t *testing.T) {

@@ -188,9 +188,9 @@ func (d driftCheck) send(client *ssh.Client, request string) string {
 	return out.String()
 }
 
-// permissionsIn returns the permissions in the table of a guide.
-func (d driftCheck) permissionsIn(guide string) (all []string) {
-	text := strings.ReplaceAll(d.source("docs/guides/"+guide+".md"), "`", "")
+// permissionsIn returns the permissions in the table of a page.
+func (d driftCheck) permissionsIn(page string) (all []string) {
+	text := strings.ReplaceAll(d.source(page), "`", "")
 	for _, row := range regexp.MustCompile(`(?m)^\| (compute\..*) \| (.*) \|$`).FindAllStringSubmatch(text, -1) {
 		for resource := range strings.SplitSeq(row[1], ", ") {
 			for verb := range strings.SplitSeq(row[2], ", ") {
@@ -199,7 +199,7 @@ func (d driftCheck) permissionsIn(guide string) (all []string) {
 		}
 	}
 	if len(all) == 0 {
-		d.t.Fatalf("the guide %s has no table of permissions", guide)
+		d.t.Fatalf("%s has no table of permissions", page)
 	}
 	return all
 }
@@ -265,8 +265,8 @@ func TestDriftCheckOnGCE(t *testing.T) {
 	d.tf.Apply(t)
 	d.checkLimits()
 
-	granted := d.permissionsIn("drift")
-	denied := slices.DeleteFunc(d.permissionsIn("gce"), func(p string) bool { return slices.Contains(granted, p) })
+	granted := d.permissionsIn("docs/guides/drift.md")
+	denied := slices.DeleteFunc(d.permissionsIn("docs/reference/gce-access.md"), func(p string) bool { return slices.Contains(granted, p) })
 	reads := regexp.MustCompile(`\.(get[A-Za-z]*|list|listInstances|aggregatedList)$`)
 	expect := func(what string, code int, texts ...string) {
 		t.Helper()

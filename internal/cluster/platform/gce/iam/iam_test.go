@@ -56,7 +56,7 @@ func TestEveryCallIsListed(t *testing.T) {
 }
 
 func TestGuideListsEveryPermission(t *testing.T) {
-	guide := read(t, filepath.Join(root, "docs/guides/gce.md"))
+	guide := read(t, filepath.Join(root, "docs/reference/gce-access.md"))
 	_, section, _ := strings.Cut(guide, "\n## Permissions\n")
 	section, _, _ = strings.Cut(section, "\n## ")
 	var listed []Permission
@@ -71,12 +71,13 @@ func TestGuideListsEveryPermission(t *testing.T) {
 	if diff := cmp.Diff(All(), listed); diff != "" {
 		t.Errorf("(-needed +listed in the guide):\n%s", diff)
 	}
-	// The acceptance tests make further calls, which the guide names in its text.
+	// The acceptance tests make further calls, which the page on tests names in its text.
+	onTests := read(t, filepath.Join(root, "contributing/testing.md"))
 	for _, call := range calls(t, filepath.Join(root, "test/gce"), true) {
 		permission := "compute." + call
 		if methods[call] == nil && call != "instanceGroups.insert" && // only on the emulator
-			!slices.Contains(listed, Permission(permission)) && !strings.Contains(guide, "`"+permission+"`") {
-			t.Errorf("test/gce calls %s, but the guide does not mention %s", call, permission)
+			!slices.Contains(listed, Permission(permission)) && !strings.Contains(onTests, "`"+permission+"`") {
+			t.Errorf("test/gce calls %s, but contributing/testing.md does not mention %s", call, permission)
 		}
 	}
 }
