@@ -23,7 +23,7 @@
     const lists = {
       tokens: new List("token", {
         Token: (t) => [t.Description || "(no description)", h("span", { class: "note mono" }, t.AccessorID)], Permissions: grants,
-        Expires: (t) => t.ExpirationTime ? new Date(t.ExpirationTime).toLocaleString() : "never",
+        Expires: (t) => t.ExpirationTime ? instant(t.ExpirationTime) : "never",
       }, (t) => [t.Description, t.AccessorID, ...(t.Policies ?? []).map((p) => p.Name)].join(" ")),
       roles: new List("role", { Role: (r) => [r.Name, note(r.Description)], Permissions: grants }, (r) => r.Name),
       policies: new List("policy name", { Policy: policyLink, Description: (p) => p.Description }, (p) => p.Name),

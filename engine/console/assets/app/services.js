@@ -27,7 +27,7 @@
   const check = (c) => h("div", { class: "check" }, dot(tones[c.Status] ?? "", `${c.Name || c.CheckID}: ${c.Status}`), note(c.Notes), c.Output ? h("pre", null, c.Output) : null);
 
   // reason formats a part of the explanation of DNS. The server has made the decision and written the text.
-  const reason = (r) => [r.text, r.since && ` since ${new Date(r.since).toLocaleString()}`, r.remedy && `. ${r.remedy}`].filter(Boolean).join("");
+  const reason = (r) => [r.text, r.since && ` since ${instant(r.since)}`, r.remedy && `. ${r.remedy}`].filter(Boolean).join("");
 
   function inDNS(explained) {
     if (!explained) return dot("", "unknown");

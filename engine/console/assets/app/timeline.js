@@ -22,7 +22,7 @@
   }
 
   // The form that holdfast events prints, and that every command and form accepts.
-  const time = (at) => h("time", { datetime: at, title: new Date(at).toString() }, at.replace(/\.\d+/, ""));
+  const time = (at) => h("time", { datetime: at, title: new Date(at).toString() }, instant(at));
 
   const undo = ({ change, partition }) => change && link(`Undo change ${change}`, "undo", { change, partition });
 

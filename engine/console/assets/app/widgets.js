@@ -19,6 +19,8 @@ function route(name, parameters = {}) {
 const link = (text, name, parameters) => h("a", { href: route(name, parameters) }, text);
 const dot = (tone, text) => h("span", { class: "dot " + tone }, text);
 const note = (text) => text ? h("span", { class: "note" }, text) : null;
+// instant shows a timestamp of the API with its zone, in the form that commands and the restore accept.
+const instant = (at) => at.replace(/\.\d+/, "");
 const mono = (text) => h("span", { class: "mono" }, text);
 const tags = (all) => h("span", null, (all ?? []).map((tag) => h("span", { class: "tag" }, tag)));
 const field = (label, control) => h("label", { class: "field" }, h("span", null, label), control);
