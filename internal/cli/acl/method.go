@@ -75,7 +75,7 @@ var authMethodCreateCommand = command.Command{
 	Synopsis: "Create an auth method",
 	Usage:    "-name NAME -config JSON [options]",
 	Help: `Creates an auth method and prints it. The configuration of the type jwt needs one of JWKSURL,
-OIDCDiscoveryURL and JWTValidationPubKeys; the HTTP API reference lists all fields.
+OIDCDiscoveryURL and JWTValidationPubKeys; the ACL reference lists all fields.
 
   $ holdfast acl auth-method create -name nomad -type jwt -config @nomad.json`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {

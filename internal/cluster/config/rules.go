@@ -4,6 +4,7 @@
 package config
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"net/netip"
@@ -110,10 +111,10 @@ var (
 		n, err := agentapi.ParseSize(value)
 		return err == nil && n > 0
 	})
+	exactVersion = matches("version", `^(0|[1-9]\d*)\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`, "not an exact version", "Write it as holdfast version prints it.")
 	// Releases before 0.3.0 do not reliably report their version.
-	binaryVersion = matches("version", `^(0\.([3-9]|[1-9]\d+)|[1-9]\d*\.\d+)\.\d+(-[0-9A-Za-z.-]+)?$`, "not an exact version from 0.3.0 on",
-		"Write it as holdfast version prints it, such as 0.3.0. To keep an earlier version, set binary instead.")
-	hostKey = Is("host key", "ssh-keyscan -t ed25519 ADDRESS prints a known_hosts line; compare it with the key on the machine's console.", func(line string) error {
+	reportedVersion = matches("version", `^(0\.([3-9]|[1-9]\d+)\.|[1-9])`, "older than 0.3.0, the first version that can be pinned", "To keep this version, set binary instead.")
+	hostKey         = Is("host key", "ssh-keyscan -t ed25519 ADDRESS prints a known_hosts line; compare it with the key on the machine's console.", func(line string) error {
 		_, err := spec.HostKey(line)
 		return err
 	})
@@ -133,6 +134,11 @@ var (
 		return err == nil && p == p.Masked()
 	})
 )
+
+// binaryVersion accepts a version that a cluster can be pinned to.
+func binaryVersion(value string) *problem.Error {
+	return cmp.Or(exactVersion(value), reportedVersion(value))
+}
 
 // CloudName accepts a Compute Engine resource name. of is the kind of resource, for the error message.
 func CloudName(of string) Rule {

@@ -98,13 +98,13 @@ type Deviation struct {
 // Deviations lists the known ones.
 var Deviations = []Deviation{
 	{"", "Help and the messages on standard error have other texts", "They include remedies that are specific to Holdfast"},
-	{"", "A flag may follow an argument, and Holdfast's own flags are accepted", "Earlier releases accepted such lines"},
+	{"", "A flag may follow an argument, and Holdfast's own flags are accepted", "Existing scripts rely on that"},
 	{"", "Some rare flags, such as those of the mesh and of Consul Enterprise, are usage errors", "They are not implemented"},
 	{"", "`agent` exits with 78 for an invalid configuration, and only warns of most unknown keys", "Existing nodes and their units rely on that"},
 	{"", "`kv delete -recurse` prompts on a terminal before it deletes all keys", "An empty prefix is easily a mistake"},
 	{"", "`kv put` refuses invalid base64 and contradictory flags", "Consul writes something other than what was requested"},
 	{"", "`catalog services` refuses `-node` with `-node-meta`", "The filter would have no effect"},
-	{"", "`kv get -keys -recurse` obeys an explicit `-separator`", "Earlier releases did"},
+	{"", "`kv get -keys -recurse` obeys an explicit `-separator`", "Existing scripts rely on that"},
 	{"", "`acl token update` keeps the identities that it does not mention", "Consul silently removes them"},
 	{"", "The secret of an existing token is `<hidden>`", "Only its hash is stored, unless `acl.secret_storage` is `readable`"},
 	{"", "`operator autopilot get-config` shows `MinQuorum = 3`", "Holdfast's minimum is fixed"},

@@ -172,7 +172,7 @@ var All = []Setting{
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
-		Help:    "whether rules are case-sensitive, deny rules apply beside `global-management`, and requests are checked as in Consul; the table under \"Access control\" in the HTTP API reference lists all effects",
+		Help:    "whether rules are case-sensitive, deny rules apply beside `global-management`, and requests are checked as in Consul; the section \"Exact rules\" of the ACL reference lists all effects",
 		Level:   formatlevel.V9,
 		Strict:  "true",
 		Risk:    "ACL rules ignore letter case, and tokens with global-management ignore their deny rules",

@@ -131,7 +131,7 @@ func Schema(ctx context.Context) schema.Schema {
 			},
 			"binary_version": schema.StringAttribute{
 				Optional: true,
-				MarkdownDescription: "[Pins the version](../guides/upgrades.md#pin-the-version) that the nodes run, such as `0.3.0`, so that a new provider " +
+				MarkdownDescription: "[Pins the version](../guides/upgrades.md#pin-the-version) that the nodes run, such as `0.5.0`, so that a new provider " +
 					"alone restarts nothing. New machines get a verified copy of the servers' binary. To upgrade, set it to the provider's version. " +
 					"By default, the cluster follows the provider.",
 			},

@@ -18,7 +18,7 @@ func computedAttributes() map[string]schema.Attribute {
 			Computed: true,
 			MarkdownDescription: "Location of the cluster, as one string: `local:/srv/orders`, `gce:acme-prod/orders`, " +
 				"`ssh:a=ops@10.0.0.1,b=ops@10.0.0.2`. Use it as the `location` of data sources and keys, and as the ID of `terraform " +
-				"import`. With `ssh`, it lists the servers, and keeps the client nodes that a release up to 0.4 has listed.",
+				"import`. With `ssh`, it lists the servers, and keeps any client nodes that it already lists.",
 		},
 		"endpoints": schema.MapAttribute{
 			ElementType: types.StringType, Computed: true,
