@@ -45,6 +45,7 @@ func TestBrowserServices(t *testing.T) {
 	inspect("services-ranked")
 	p.press("web")
 	p.shows(`check "` + markup + `" of the node is critical since`)
+	p.until(`/critical since [\d-]+T[\d:]+(Z|[+-]\d)/.test(document.querySelector("tbody").textContent)`)
 	p.until(`/omitted.*included/s.test(document.querySelector("tbody").textContent)`)
 	p.shows("DNS is explained for web.service.consul. on node a.")
 	inspect("service-explained")
