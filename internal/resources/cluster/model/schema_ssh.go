@@ -119,7 +119,7 @@ func tlsAttribute() schema.Attribute {
 			"certificate_rotation": schema.StringAttribute{Optional: true,
 				MarkdownDescription: "Arbitrary string. When it changes, every node gets a new key and certificate, or those in `tls_certificates`. Engines reload them without a restart."},
 			"ca_certificates": schema.StringAttribute{Optional: true,
-				MarkdownDescription: "Certificates of your own CA, in PEM. Requires `tls_certificates`. Setting or changing it causes no restart, but it cannot be removed again. See [TLS and certificates](../guides/own-ca.md#in-terraform)."},
+				MarkdownDescription: "Certificates of your own CA, in PEM. Requires `tls_certificates`. Setting or changing it causes no restart, but it cannot be removed again. See [Use your own CA](../guides/own-ca.md#in-terraform)."},
 			"ca_rotation": schema.StringAttribute{Optional: true,
 				MarkdownDescription: "Arbitrary string. A change rotates the CA and reissues every node certificate without downtime. Clients then need the " +
 					"new `ca.crt` and new certificates; to distribute those first, use `holdfast tls rotate -ca -hold`."},
