@@ -311,8 +311,9 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: the disk of store {{ $labels.store }} has no free space for new data"
           description: >-
-            The remaining space is reserved for the next snapshot and the log. If no server has more, new data is refused. Reads and deletes succeed.
-            Delete keys or other files, or enlarge the disk. Meanwhile, leadership moves to a server with free space, if there is one.
+            The remaining space is reserved for the next snapshot and the log. Unless a majority of the voters has more, new data is refused. Reads
+            and deletes succeed. Delete keys or other files, or enlarge the disk. Meanwhile, leadership moves to a server with free space, if there is
+            one.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdiskfull
 
       - alert: HoldfastDataQuotaFilling

@@ -145,7 +145,7 @@ var texts = map[string]text{
 		"Check whether the store or other files use the space, and enlarge the disk before new data is refused.", sizing,
 	},
 	"HoldfastDiskFull": {
-		"The remaining space is reserved for the next snapshot and the log. If no server has more, new data is refused. Reads and deletes succeed.",
+		"The remaining space is reserved for the next snapshot and the log. Unless a majority of the voters has more, new data is refused. Reads and deletes succeed.",
 		health.DiskFull, health.RemedyDiskFull, sizing,
 	},
 	"HoldfastDataQuotaFilling": {
