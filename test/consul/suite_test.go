@@ -34,21 +34,15 @@ var expectedFailures = map[string]string{
 }
 
 // TestClientSuite runs the tests of Consul's Go client against Holdfast, from the module cache. It does not run next to
-// the other tests, because Consul's harness gives a server only two seconds to start.
+// the other tests, because many of Consul's tests wait only a few seconds for a result.
 func TestClientSuite(t *testing.T) {
 	path := t.TempDir()
 	if err := os.Symlink(program(t, "holdfast"), filepath.Join(path, "consul")); err != nil {
 		t.Fatal(err)
 	}
-	var module struct{ Dir string }
-	if err := json.Unmarshal([]byte(output(t, path, "go", "mod", "download", "-json", clientModule)), &module); err != nil {
-		t.Fatal(err)
-	}
-	source := filepath.Join(t.TempDir(), "api")
+	source := copyModule(t, path, clientModule) // go writes go.sum
 	createCertificates(t, filepath.Join(source, "..", "test"))
-	if err := os.CopyFS(source, os.DirFS(module.Dir)); err != nil { // go writes go.sum
-		t.Fatal(err)
-	}
+	awaitSlowServers(t, source)
 	adaptSetup(t, filepath.Join(source, "api_test.go"), readableSecrets)
 	adaptSetup(t, filepath.Join(source, "watch", "funcs_test.go"), "")
 	var passed, all atomic.Int64
@@ -78,6 +72,45 @@ func TestClientSuite(t *testing.T) {
 			})
 		}
 	}
+}
+
+// copyModule returns a writable copy of a module. Without a version, it is the one that the module in dir requires.
+func copyModule(t *testing.T, dir, name string) string {
+	t.Helper()
+	var module struct{ Dir string }
+	if err := json.Unmarshal([]byte(output(t, dir, "go", "mod", "download", "-json", name)), &module); err != nil {
+		t.Fatal(err)
+	}
+	copied := filepath.Join(t.TempDir(), "module")
+	if err := os.CopyFS(copied, os.DirFS(module.Dir)); err != nil {
+		t.Fatal(err)
+	}
+	return copied
+}
+
+// awaitSlowServers makes the harness of the module in dir wait longer for a server that has not started after two seconds.
+// It would otherwise fail the test, which happens on a busy machine.
+func awaitSlowServers(t *testing.T, dir string) {
+	t.Helper()
+	const (
+		harnessModule = "github.com/hashicorp/consul/sdk"
+		loop          = "for !time.Now().After(deadline)"
+		whileStarting = " || failed && time.Since(deadline) < 30*time.Second"
+	)
+	harness := copyModule(t, dir, harnessModule)
+	file := filepath.Join(harness, "testutil", "server.go")
+	text, err := os.ReadFile(file)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if n := strings.Count(string(text), loop); n != 1 {
+		t.Fatalf("%s has %d loops that wait for a server, want 1", file, n)
+	}
+	patient := strings.Replace(string(text), loop, loop+whileStarting, 1)
+	if err := os.WriteFile(file, []byte(patient), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	output(t, dir, "go", "mod", "edit", "-replace", harnessModule+"="+harness)
 }
 
 // adaptSetup changes how a file of helpers starts its servers. It removes the wait for the mesh's CA, without which no test
