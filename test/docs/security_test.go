@@ -18,6 +18,7 @@ var (
 	denyByDefault  = toRun(guide("security"), "-default-policy deny")
 	resetBootstrap = toRun(guide("security"), "acl-bootstrap-reset")
 	useOwnerToken  = toRun(guide("security"), "/v1/engine/token")
+	createManager  = toRun(guide("security"), "-policy-name global-management")
 	issueManually  = toRun(guide("tls"), "cert create-ca")
 	issueByConsul  = toRun(guide("own-ca"), "consul tls ca create")
 )
@@ -66,6 +67,14 @@ func TestSecurity(t *testing.T) {
 	server.write("new.token", capture(t, server.follow(resetBootstrap), secretID))
 	server.run("holdfast acl token delete -token-file new.token -accessor-id " + lost)
 	ops.until("! holdfast kv get app/greeting")
+
+	// The owner token creates a management token. The guide says to repeat the first command that uses a new token file.
+	owner := c.on("a")
+	for _, command := range owner.commands(useOwnerToken) {
+		owner.until(command)
+	}
+	owner.write("manager.token", capture(t, owner.follow(createManager), secretID))
+	owner.run("holdfast acl token list -token-file manager.token")
 
 	// The owner token works without a leader.
 	c.engine("a", "stop")
