@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"strings"
@@ -204,6 +205,38 @@ func TestReach(t *testing.T) {
 				}
 				if waited := time.Since(start); waited > tc.most {
 					t.Errorf("after %v", waited)
+				}
+			})
+		})
+	}
+}
+
+// TestSlowFailure checks which requests are repeated if each failure takes longer than the grace period.
+func TestSlowFailure(t *testing.T) {
+	broken := fmt.Errorf("%w: %w", agentapi.ErrUnreachable, io.EOF)
+	timedOut := fmt.Errorf("%w: %w", agentapi.ErrUnreachable, context.DeadlineExceeded)
+	for name, tc := range map[string]struct {
+		failures []error // the agent responds after these
+		want     error
+	}{
+		"the connection breaks once":  {failures: []error{broken}},
+		"the connection breaks twice": {failures: []error{broken, broken}, want: broken},
+		"the agent hangs":             {failures: []error{timedOut}, want: timedOut},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := &Apply{Want: clustertest.OnMachines()}
+				attempts := 0
+				err := w.retryUnreachable(t.Context(), func() error {
+					attempts++
+					if attempts > len(tc.failures) {
+						return nil
+					}
+					time.Sleep(2 * gracePeriodSSH)
+					return tc.failures[attempts-1]
+				})
+				if !errors.Is(err, tc.want) {
+					t.Errorf("got %v, want %v", err, tc.want)
 				}
 			})
 		})

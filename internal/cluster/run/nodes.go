@@ -155,11 +155,18 @@ func (w *Apply) status(ctx context.Context, agent *agentapi.Client) (st agentapi
 
 // retryUnreachable calls the function ask, and retries while the agent is unreachable until the grace period expires. The
 // function must be idempotent.
+//
+// Unless it timed out, the first attempt is retried even after the grace period: this process may have been suspended, and an
+// agent closes a connection on which no request arrives.
 func (w *Apply) retryUnreachable(ctx context.Context, ask func() error) error {
 	start := time.Now()
-	for {
+	for first := true; ; first = false {
 		err := ask()
-		if !errors.Is(err, agentapi.ErrUnreachable) || ctx.Err() != nil || time.Since(start) >= w.gracePeriod(err) {
+		if !errors.Is(err, agentapi.ErrUnreachable) || ctx.Err() != nil {
+			return err
+		}
+		brokeOnce := first && !errors.Is(err, context.DeadlineExceeded)
+		if !brokeOnce && time.Since(start) >= w.gracePeriod(err) {
 			return err
 		}
 		if !retry.Sleep(ctx, w.pollInterval()) {
