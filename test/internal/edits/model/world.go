@@ -68,6 +68,8 @@ func New(t *testing.T, shape edits.Shape) *World {
 	w.volumes = map[string]emulator.Disk{}
 	w.raft.settings = map[string]string{}
 	t.Setenv("HOLDFAST_PROGRESS", w.logFile())
+	// The provider keeps pinned binaries in the user's cache directory, where an earlier run would have left them.
+	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	if shape == edits.GCE {
 		w.startCloud()
 	}
