@@ -83,6 +83,22 @@ type Config struct {
 // Version returns the version of a build.
 func Version(build int) string { return fmt.Sprintf("1.0.%d", build) }
 
+// reimagesAll reports whether c gives another machine to every node that has one of the roles in from.
+func (c Config) reimagesAll(from Config, roles ...Role) bool {
+	return !slices.ContainsFunc(from.Names(roles...), func(name string) bool {
+		n, stays := c.Nodes[name]
+		return !stays || n.Machine == from.Nodes[name].Machine
+	})
+}
+
+// version returns the version that c asks for: the pinned one, or else the provider's.
+func (c Config) version() string {
+	if pin, ok := c.Values["binary_version"].(string); ok {
+		return pin
+	}
+	return Version(c.Build)
+}
+
 // Initial returns the configuration of a cluster with the voters a, b and c.
 func Initial(shape Shape) Config {
 	c := Config{Shape: shape, Nodes: map[string]Node{}, Values: map[string]any{"wal_failover.mode": "side-disk"}}

@@ -101,8 +101,9 @@ var disruptive = []move{
 
 const debian = "projects/debian-cloud/global/images/family/debian-"
 
-// generate makes up to three moves, and hides some values from the plan.
-func (e *edit) generate() {
+// generate makes up to three moves, and hides some values from the plan. completed is the configuration of the last apply
+// that succeeded.
+func (e *edit) generate(completed Config) {
 	before := maps.Clone(e.Values)
 	moves := 1
 	if e.oneIn(3) {
@@ -120,6 +121,10 @@ func (e *edit) generate() {
 		default:
 			e.makeMove(disruptive, stopsServers)
 		}
+	}
+	if e.pinsMissingBuild(completed) {
+		e.risky = true
+		e.dared = true
 	}
 	if e.dared || !e.oneIn(3) {
 		return
@@ -191,7 +196,6 @@ func (e *edit) convert() {
 }
 
 func (e *edit) upgrade() {
-	e.risky = e.risky || len(e.text) > 0 // it may have pinned a version that no server has yet
 	e.Build++
 	e.describe("the provider has build %d", e.Build)
 }
@@ -202,6 +206,13 @@ func (e *edit) pin() {
 	if e.oneIn(2) {
 		e.upgrade()
 	}
+}
+
+// pinsMissingBuild reports whether neither the provider nor a server is certain to have the pinned version.
+func (e *edit) pinsMissingBuild(completed Config) bool {
+	onProvider := e.version() == Version(e.Build)
+	onServer := e.version() == completed.version() && !e.reimagesAll(completed, Voter, NonVoter)
+	return !onProvider && !onServer
 }
 
 func (e *edit) provision(commands ...any) {

@@ -80,15 +80,11 @@ type backlog struct {
 
 // with returns the backlog after an edit of the configuration from.
 func (b backlog) with(from Config, e *edit) backlog {
-	keepsOne := slices.ContainsFunc(from.Names(Voter), func(name string) bool {
-		n, stays := e.Nodes[name]
-		return !stays || n.Machine == from.Nodes[name].Machine
-	})
 	return backlog{
 		exists:      true,
 		reach:       max(b.reach, e.reach),
 		small:       b.small || len(from.Names(Voter)) < 3 || len(e.Names(Voter)) < 3,
-		replacesAll: b.replacesAll || !keepsOne,
+		replacesAll: b.replacesAll || e.reimagesAll(from, Voter),
 	}
 }
 

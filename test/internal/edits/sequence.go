@@ -115,7 +115,7 @@ func (s *sequence) draw() *edit {
 		return e
 	}
 	e.dead = s.dead
-	e.generate()
+	e.generate(s.completed)
 	return e
 }
 

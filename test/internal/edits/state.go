@@ -16,7 +16,7 @@ func (s *sequence) adopt() error {
 func (s *sequence) reimport() error {
 	s.note("lose the state, import, and apply")
 	c := s.config.clone()
-	for c.Values["binary_version"] != nil && c.Values["binary_version"] != Version(c.Build) {
+	for c.version() != Version(c.Build) {
 		c.Build-- // only the state records a pin, so a newer provider would plan an upgrade
 	}
 	p := s.world.Import(c)

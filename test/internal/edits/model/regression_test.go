@@ -90,6 +90,31 @@ func TestLostState(t *testing.T) {
 	})
 }
 
+// If the plan does not know a pin of a missing build, only the apply can refuse it. Sequences therefore never hide one.
+func TestUnknownPinOfMissingBuild(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.SSH)
+		c := edits.Initial(edits.SSH)
+		c.Nodes = map[string]edits.Node{"a": {Role: edits.Voter}}
+		apply(t, w, c, edits.Interruption{})
+		c.Build = 2
+		c.Values["binary_version"] = edits.Version(1)
+		c.Unknown = []string{"binary_version"}
+		if p := w.Plan(c); p.Refusal != "" {
+			t.Fatal(p.Refusal)
+		}
+		o := w.Apply(edits.Interruption{})
+		if !strings.Contains(o.Error, "The pinned version is not available") || len(o.Disruptions) > 0 {
+			t.Fatalf("the apply did not refuse the pin before its first disruption: %+v", o)
+		}
+		c.Values["binary_version"] = edits.Version(0)
+		apply(t, w, c, edits.Interruption{})
+		if difference := w.Differs(c); difference != "" {
+			t.Error(difference)
+		}
+	})
+}
+
 func TestPoolFollowsUnknownCA(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := model.New(t, edits.SSH)
