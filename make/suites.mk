@@ -99,11 +99,13 @@ ALONE   := ./hostagent/blockdev
 UNIT     = $(TEST) $(ISOLATED) $(if $(SHORT),-short) -parallel $(JOBS) -timeout 25m
 # Tests have small heaps and allocate quickly. Suites with real engines omit this, so that those set their own pace.
 LAZY_GC := GOGC=400
+# The short tier has to fit on a laptop, so each process gets a soft limit. Without it, the failover log's tests take over 8 GiB.
+BOUNDED_GC := $(LAZY_GC) GOMEMLIMIT=2GiB
 
 .PHONY: unit unit-modules
 # ELSEWHERE lists packages that another target of the same run tests. The containers are part of testgce.
 unit: $(BIN)/testreport ## unit, story, model and cluster tests (SHORT=1: fewer random cases and scripts, no browser, few real disks)
-	@packages=$$($(call except,$(SLOWEST) ./...,./test/gcefake/containers $(ALONE) $(ELSEWHERE))); $(if $(SHORT),$(LAZY_GC)) $(UNIT) -p $(JOBS) $$packages | $(REPORT)
+	@packages=$$($(call except,$(SLOWEST) ./...,./test/gcefake/containers $(ALONE) $(ELSEWHERE))); $(if $(SHORT),$(BOUNDED_GC)) $(UNIT) -p $(JOBS) $$packages | $(REPORT)
 	@$(UNIT) $(ALONE) | $(REPORT)
 
 unit-modules: $(BIN)/testreport ## the same for the benchmarks, the bucket tests and the image builder, which are separate modules
