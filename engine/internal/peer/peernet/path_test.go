@@ -22,15 +22,15 @@ import (
 
 // mesh is servers in memory, whose addresses are their names. Each echoes its connections for forwarding.
 type mesh struct {
-	t         *testing.T
-	muxes     map[string]*Mux
-	listeners map[string]*Listener
+	t     *testing.T
+	muxes map[string]*Mux
 
-	mu      sync.Mutex
-	blocked map[[2]string]bool // new connections
-	open    map[[2]string][]net.Conn
-	delay   func(size int) time.Duration // of what b writes to a; may be nil
-	callers []string                     // that the echo handler saw
+	mu        sync.Mutex
+	listeners map[string]*Listener
+	blocked   map[[2]string]bool // new connections
+	open      map[[2]string][]net.Conn
+	delay     func(size int) time.Duration // of what b writes to a; may be nil
+	callers   []string                     // that the echo handler saw
 }
 
 // meshPort is the Network of one server.
@@ -39,7 +39,13 @@ type meshPort struct {
 	name string
 }
 
-func (p meshPort) Listen(address string) (net.Listener, error) { return p.listeners[address], nil }
+// Listen replaces any earlier listener, as a new process at the same address does.
+func (p meshPort) Listen(address string) (net.Listener, error) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.listeners[address] = NewListener(Addr(address))
+	return p.listeners[address], nil
+}
 
 func (p meshPort) Dial(_ context.Context, address string) (net.Conn, error) {
 	p.mu.Lock()
@@ -48,9 +54,13 @@ func (p meshPort) Dial(_ context.Context, address string) (net.Conn, error) {
 	if p.blocked[pair] {
 		return nil, errors.New("no route")
 	}
+	listener := p.listeners[address]
+	if listener == nil {
+		return nil, errors.New("connection refused")
+	}
 	near, far := net.Pipe()
 	p.open[pair] = append(p.open[pair], near)
-	go p.listeners[address].Offer(far, p.name)
+	go listener.Offer(far, p.name)
 	if p.name == "b" && address == "a" {
 		return delayedConn{near, p.mesh}, nil
 	}
@@ -80,14 +90,14 @@ func newMesh(t *testing.T, released ...string) *mesh {
 	n := &mesh{t: t, muxes: map[string]*Mux{}, listeners: map[string]*Listener{}, blocked: map[[2]string]bool{}, open: map[[2]string][]net.Conn{}}
 	names, servers := []string{"a", "b", "c", "x"}, []contract.Server{{Name: "a", Address: "a"}, {Name: "b", Address: "b"}, {Name: "c", Address: "c"}}
 	for _, name := range names {
-		n.listeners[name] = NewListener(Addr(name))
-	}
-	for _, name := range names {
 		m := NewMux(Options{ClusterID: "c", Node: name, Servers: servers, Network: meshPort{n, name}, Logger: hclog.NewNullLogger()})
 		n.muxes[name] = m
 		if err := m.Listen(name); err != nil {
 			t.Fatal(err)
 		}
+	}
+	for _, name := range names { // all listen before the first ping
+		m := n.muxes[name]
 		m.Handle(echoRoute, name, func(conn net.Conn, from string) {
 			n.mu.Lock()
 			defer n.mu.Unlock()

@@ -65,7 +65,6 @@ func TestTwoLiveProcesses(t *testing.T) {
 			n := &mesh{listeners: map[string]*Listener{}, open: map[[2]string][]net.Conn{}}
 			route, exited := Route{KindRaft, "default"}, make(chan string, 4)
 			start := func(node, address, peer string) *Mux {
-				n.listeners[address] = NewListener(Addr(address))
 				m := NewMux(Options{
 					Node: node, Address: address, Servers: []contract.Server{{Name: peer}}, Network: meshPort{n, address},
 					Logger: hclog.NewNullLogger(), OnCopy: func(error) { exited <- address },
@@ -114,7 +113,6 @@ func TestCopyWithFixedAddresses(t *testing.T) {
 		route, served := Route{KindRaft, "default"}, make(chan string, 16)
 		exited := make(chan string, 16)
 		start := func(node, address, peer string) *Mux {
-			n.listeners[address] = NewListener(Addr(address))
 			m := NewMux(Options{
 				Node: node, Address: node, Servers: []contract.Server{{Name: peer, Address: peer}}, Network: meshPort{n, address},
 				Logger: hclog.NewNullLogger(), OnCopy: func(error) { exited <- address },
