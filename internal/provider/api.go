@@ -45,7 +45,7 @@ func apiAttribute() schema.Attribute {
 			"client_certificate": text(false, "Client certificate followed by its intermediates, in PEM. Default: the file `HOLDFAST_CLIENT_CERT`."),
 			"client_key":         text(true, "Its unencrypted private key, in PEM. Default: the file `HOLDFAST_CLIENT_KEY`."),
 			"tls_server_name":    text(false, "Name to verify in the server's certificate instead of the endpoint's host. Default: `HOLDFAST_TLS_SERVER_NAME`."),
-			"token":              text(true, "Secret of an ACL token. Default: the file `HOLDFAST_HTTP_TOKEN_FILE`, then `HOLDFAST_HTTP_TOKEN`."),
+			"token":              text(true, "Secret of an ACL token. It limits all requests for keys, ACLs and snapshots, also of resources with a `location`, which otherwise have all permissions. Default: the file `HOLDFAST_HTTP_TOKEN_FILE`, then `HOLDFAST_HTTP_TOKEN`."),
 		},
 	}
 }
@@ -59,9 +59,13 @@ func apiConfig(ctx context.Context, o types.Object, ds *diag.Diagnostics) (c api
 		return c, ""
 	}
 	attributes := o.Attributes()
+	token, _ := attributes["token"].(types.String) // as in the schema
+	if token.IsUnknown() {
+		return c, "api.token"
+	}
 	for _, name := range slices.Sorted(maps.Keys(attributes)) {
 		if raw, err := attributes[name].ToTerraformValue(ctx); err == nil && !raw.IsFullyKnown() {
-			return c, "api." + name
+			return apiclient.Config{Token: token.ValueString()}, "api." + name
 		}
 	}
 	var m apiModel

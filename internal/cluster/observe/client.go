@@ -17,45 +17,62 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
 // ErrNoEngine means that no engine is available to serve an API request.
 var ErrNoEngine = errors.New("no engine of the cluster is running")
 
-// Client returns an API client for the running servers, leader first, or for the client nodes if no server runs. Each
-// connection goes through the node's communicator, so an API on loopback is reachable. Nodes are addressed by name
+// Client returns an API client for the serving nodes, with the permissions of the machines' owner.
+func (ns Nodes) Client(p platform.Platform) (*api.Client, error) { return ns.ClientWith(p, "") }
+
+// ClientWith is like Client. If token is not empty, every request has its permissions instead.
+//
+// Each connection goes through the node's communicator, so an API on loopback is reachable. Nodes are addressed by name
 // because with TLS they all have the same loopback address.
-func (ns Nodes) Client(p platform.Platform) (*api.Client, error) {
-	names := ns.members()
-	leader := ns.Leader()
-	// Prefer servers: a node's local token is not valid in a request that a client node forwards.
-	if servers := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return ns[name].Client() }); len(servers) > 0 {
-		names = servers
-	}
-	slices.SortStableFunc(names, func(a, b string) int { return first(b == leader) - first(a == leader) })
-	var addresses []string
+func (ns Nodes) ClientWith(p platform.Platform, token string) (*api.Client, error) {
+	cfg := api.Config{Host: "localhost"}
 	own := map[string]string{} // maps name:port to the address on the node
-	for _, name := range names {
-		address := ns[name].Status.Engine.HTTPAddress
-		_, port, err := net.SplitHostPort(address)
-		if err != nil {
-			continue
-		}
-		known := net.JoinHostPort(name, port)
-		addresses, own[known] = append(addresses, known), address
+	for _, name := range ns.Serving() {
+		known := net.JoinHostPort(name, ns[name].httpPort())
+		cfg.Addresses = append(cfg.Addresses, known)
+		own[known] = ns[name].Status.Engine.HTTPAddress
 	}
-	if len(addresses) == 0 {
+	if len(cfg.Addresses) == 0 {
 		return nil, ErrNoEngine
 	}
-	tokens := &tokens{p: p}
-	return api.New(api.Config{Addresses: addresses, Host: "localhost", Authorize: tokens.add, DialContext: func(ctx context.Context, network, known string) (net.Conn, error) {
+	if token != "" {
+		cfg.Header = http.Header{"X-Consul-Token": {token}}
+	} else {
+		cfg.Authorize = (&tokens{p: p}).add
+	}
+	cfg.DialContext = func(ctx context.Context, network, known string) (net.Conn, error) {
 		address, ok := own[known]
 		name, _, err := net.SplitHostPort(known)
 		if !ok || err != nil {
 			return nil, fmt.Errorf("%s belongs to no node of the cluster", known)
 		}
 		return p.Node(name).DialContext(ctx, network, address)
-	}})
+	}
+	return api.New(cfg)
+}
+
+// Serving names the running servers, leader first, or the client nodes if no server runs.
+func (ns Nodes) Serving() []string {
+	names := slices.DeleteFunc(ns.members(), func(name string) bool { return ns[name].httpPort() == "" })
+	leader := ns.Leader()
+	// Prefer servers: a node's local token is not valid in a request that a client node forwards.
+	if servers := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return ns[name].Client() }); len(servers) > 0 {
+		names = servers
+	}
+	slices.SortStableFunc(names, func(a, b string) int { return first(b == leader) - first(a == leader) })
+	return names
+}
+
+// httpPort returns the port of the engine's API, or the empty string if the agent reports none.
+func (n Node) httpPort() string {
+	_, port, _ := net.SplitHostPort(n.Status.Engine.HTTPAddress)
+	return port
 }
 
 // members names the nodes whose engine accepts requests. They need not know a leader: a request waits for one.
@@ -169,13 +186,15 @@ func (t *tokens) add(r *http.Request) {
 	node := r.URL.Hostname()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	secret, asked := t.of[node]
-	if !asked {
+	secret, known := t.of[node]
+	if !known {
 		ctx, cancel := context.WithTimeout(r.Context(), tokenTime)
 		defer cancel()
-		if answer, err := t.p.Node(node).Agent().EngineToken(ctx); err == nil {
-			secret = answer.Token
+		answer, err := t.p.Node(node).Agent().EngineToken(ctx)
+		if errors.Is(err, agentapi.ErrUnreachable) || ctx.Err() != nil { // the next request asks again
+			return
 		}
+		secret = answer.Token
 		if t.of == nil {
 			t.of = map[string]string{}
 		}

@@ -88,20 +88,15 @@ func (b *base) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, r
 
 // client returns a client for the cluster, and fills in the cluster's ID if it is unknown.
 func (b *base) client(ctx context.Context, w *Where) (*api.Client, error) {
-	if w.Location.IsNull() {
-		if w.ClusterID.IsUnknown() {
-			w.ClusterID = types.StringNull()
-		}
-		return b.env.Client(ctx, w.target())
+	c, err := b.env.Connect(ctx, w.target())
+	switch {
+	case !w.ClusterID.IsUnknown():
+	case c.ClusterID != "":
+		w.ClusterID = types.StringValue(c.ClusterID)
+	default:
+		w.ClusterID = types.StringNull()
 	}
-	c, err := b.env.ReachConfigured(ctx, nil, w.Location, w.ClusterID.ValueString())
-	if err != nil {
-		return nil, err
-	}
-	if w.ClusterID.IsUnknown() {
-		w.ClusterID = types.StringValue(c.ID)
-	}
-	return c.Client(ctx)
+	return c.Client, err
 }
 
 // do calls fn with a client of the cluster.
@@ -112,7 +107,6 @@ func (b *base) do(ctx context.Context, w *Where, fn func(context.Context, *api.C
 	if err != nil {
 		return err
 	}
-	defer c.Close()
 	return b.env.Explain(w.target(), fn(ctx, c))
 }
 

@@ -21,6 +21,7 @@ import (
 
 // Create implements resource.Resource. See failed.go for what a failure leaves in the state.
 func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
+	defer r.env.ForgetClusters()
 	var m model.Cluster
 	// The omitted attributes get the defaults of a new cluster, unless the apply adopts one.
 	hidden := model.PlanOmitted(ctx, req.Config, &req.Plan, defaults.Current{}, &resp.Diagnostics)

@@ -18,6 +18,7 @@ import (
 
 // Delete implements resource.Resource.
 func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
+	defer r.env.ForgetClusters()
 	resumed := takeResumption(ctx, resp)
 	r.pinHostKeys(ctx, req.Private, &resp.Diagnostics)
 	var m model.Cluster

@@ -22,6 +22,7 @@ import (
 
 // Update implements resource.Resource. If it fails, the state records the progress made.
 func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
+	defer r.env.ForgetClusters()
 	r.pinHostKeys(ctx, req.Private, &resp.Diagnostics)
 	var m, was model.Cluster
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)

@@ -76,12 +76,15 @@ func (e *Env) ReachConfigured(ctx context.Context, local *LocalObject, location 
 
 // ReachServers is like ReachConfigured, for a caller that needs no client node.
 func (e *Env) ReachServers(ctx context.Context, local *LocalObject, location types.String, id string) (*Cluster, error) {
-	return e.reachConfigured(ctx, local, location, id, func(p platform.Platform, ctx context.Context) (map[string]platform.Machine, error) {
-		if at, ok := p.(*gce.Platform); ok { // the only platform that logs in to machines that its location does not list
-			return at.ObserveServers(ctx)
-		}
-		return p.Observe(ctx)
-	})
+	return e.reachConfigured(ctx, local, location, id, serversOf)
+}
+
+// serversOf is the machineLister of a caller that needs no client node.
+func serversOf(p platform.Platform, ctx context.Context) (map[string]platform.Machine, error) { //nolint:revive // the order is that of a method expression
+	if at, ok := p.(*gce.Platform); ok { // the only platform that logs in to machines that its location does not list
+		return at.ObserveServers(ctx)
+	}
+	return p.Observe(ctx)
 }
 
 func (e *Env) reachConfigured(ctx context.Context, local *LocalObject, location types.String, id string, list machineLister) (*Cluster, error) {
@@ -89,10 +92,15 @@ func (e *Env) reachConfigured(ctx context.Context, local *LocalObject, location 
 	if err != nil {
 		return nil, err
 	}
+	return e.reach(ctx, l, id, locatingAttribute(local), list)
+}
+
+// locatingAttribute returns the attribute that errors about a location refer to.
+func locatingAttribute(local *LocalObject) string {
 	if local != nil {
-		return e.reach(ctx, l, id, "local.directory", list)
+		return "local.directory"
 	}
-	return e.reach(ctx, l, id, "location", list)
+	return "location"
 }
 
 // LocationValidator returns a validator that rejects strings that spec.ParseLocation cannot parse.

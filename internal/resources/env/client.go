@@ -4,6 +4,7 @@
 package env
 
 import (
+	"strings"
 	"context"
 	"errors"
 	"fmt"
@@ -29,7 +30,7 @@ type Target struct {
 	Endpoints types.Map
 }
 
-// Direct reports whether requests go to the API with the provider's credentials.
+// Direct reports whether requests go to the API without the host agents.
 func (t Target) Direct() bool { return t.Local == nil && t.Location.IsNull() }
 
 // Gone reports whether err means that the target's data no longer exists. Only a platform can determine that: an API that
@@ -44,29 +45,62 @@ func Refused(err error) bool {
 	return ok && e.Status < http.StatusInternalServerError
 }
 
-// Client returns a client of the target's API.
-func (e *Env) Client(ctx context.Context, t Target) (*api.Client, error) {
+// Connect returns the connection to the target's API.
+func (e *Env) Connect(ctx context.Context, t Target) (Connection, error) {
 	if t.Direct() {
-		return e.directClient(Addresses(t.Endpoints))
+		client, err := e.directClient(Addresses(t.Endpoints))
+		return Connection{Client: client}, err
 	}
-	c, err := e.ReachServers(ctx, t.Local, t.Location, t.ClusterID.ValueString())
+	l, err := LocationOf(t.Local, t.Location)
 	if err != nil {
-		return nil, err
+		return Connection{}, err
 	}
-	return c.Client(ctx)
+	return e.connect(ctx, l, t.ClusterID.ValueString(), locatingAttribute(t.Local))
 }
 
+// Client is Connect for a caller that does not need the cluster's ID.
+func (e *Env) Client(ctx context.Context, t Target) (*api.Client, error) {
+	c, err := e.Connect(ctx, t)
+	return c.Client, err
+}
+
+// directClient returns the shared client of the given endpoints.
 func (e *Env) directClient(addresses []string) (*api.Client, error) {
 	if e.APIUnknown != "" {
-		return nil, &problem.Cause{What: fmt.Sprintf("the provider's %s is not known until the apply", e.APIUnknown), Why: "no request was sent", Err: ErrUnknown,
-			Next: "Give data sources a depends_on for the resource that it comes from."}
+		return nil, e.unknownAPI()
 	}
-	return e.API.Client(addresses)
+	key := strings.Join(addresses, " ")
+	shared, exists := e.connections.direct.Load(key)
+	if !exists {
+		client, err := e.API.Client(addresses)
+		if err != nil {
+			return nil, err
+		}
+		shared, _ = e.connections.direct.LoadOrStore(key, client)
+	}
+	client, _ := shared.(*api.Client) // the only type in the map
+	return client, nil
 }
 
-// Explain calls apiclient.Config.Explain if the target is reached directly.
+// token returns the configured token, or the empty string. While it is unknown, no request may be sent with other permissions.
+func (e *Env) token() (string, error) {
+	if e.APIUnknown == "api" || e.APIUnknown == "api.token" {
+		return "", e.unknownAPI()
+	}
+	return e.API.ResolveToken()
+}
+
+func (e *Env) unknownAPI() error {
+	return &problem.Cause{What: fmt.Sprintf("the provider's %s is not known until the apply", e.APIUnknown), Why: "no request was sent", Err: ErrUnknown,
+		Next: "Give data sources a depends_on for the resource that it comes from."}
+}
+
+// Explain calls apiclient.Config.Explain, unless requests to the target have the permissions of the machines' owner.
 func (e *Env) Explain(t Target, err error) error {
-	if !t.Direct() {
+	if err == nil {
+		return nil
+	}
+	if token, _ := e.token(); token == "" && !t.Direct() {
 		return err
 	}
 	return e.API.Explain(err)

@@ -42,6 +42,7 @@ type Env struct {
 	// ReadOnly means that the provider only checks for drift. Remote platforms then have the permissions of an observer.
 	ReadOnly bool
 	// API configures access to a cluster without its agents. APIUnknown names an attribute of it that is not known yet.
+	// Its token also applies to requests through the agents, so it is set whenever it is known.
 	API        apiclient.Config
 	APIUnknown string
 	Progress   *progress.Log
@@ -49,6 +50,8 @@ type Env struct {
 	Changes    ServerChanges
 	// HostKeys has the keys that the states of clusters pin. They apply to the connections of all resources.
 	HostKeys sshhost.PinStore
+
+	connections connections
 
 	mu struct {
 		sync.Mutex

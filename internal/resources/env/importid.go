@@ -71,7 +71,6 @@ func (e *Env) NodeNames(ctx context.Context, endpoints map[string]string) map[st
 			if s, err = c.Stores(ctx); err == nil && s.Node != "" && all[s.Node] == "" {
 				name = s.Node
 			}
-			c.Close()
 		}
 		all[name] = address
 	}

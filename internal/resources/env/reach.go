@@ -86,20 +86,21 @@ func DataSourceError(what string, err error) problem.Error {
 	return p
 }
 
-// Client returns a client of the cluster's API. During an interrupted rebuild, it returns api.ErrSetupPending if no engine
-// runs. Running engines would return the same error. In both cases, the objects that the state records for the lost cluster
-// do not exist in the new cluster yet.
-func (c *Cluster) Client(ctx context.Context) (*api.Client, error) {
-	client, err := c.Servers(ctx).Client(c.Platform)
-	if errors.Is(err, observe.ErrNoEngine) { // a client node may still reach the servers
-		client, err = c.Nodes(ctx).Client(c.Platform)
+// serving returns the nodes, of which at least one accepts requests. During an interrupted rebuild, it returns
+// api.ErrSetupPending if no engine runs. Running engines would return the same error. In both cases, the objects that the state
+// records for the lost cluster do not exist in the new cluster yet.
+func (c *Cluster) serving(ctx context.Context) (observe.Nodes, error) {
+	nodes := c.Servers(ctx)
+	if len(nodes.Serving()) == 0 { // a client node may still reach the servers
+		nodes = c.Nodes(ctx)
 	}
-	if errors.Is(err, observe.ErrNoEngine) {
-		if hold, _ := c.Platform.Ownership(ctx, c.ID); hold.IsRebuild() { // after an error the data may exist
-			err = fmt.Errorf("%w: %w", api.ErrSetupPending, err)
-		}
+	if len(nodes.Serving()) > 0 {
+		return nodes, nil
 	}
-	return client, err
+	if hold, _ := c.Platform.Ownership(ctx, c.ID); hold.IsRebuild() { // after an error the data may exist
+		return nil, fmt.Errorf("%w: %w", api.ErrSetupPending, observe.ErrNoEngine)
+	}
+	return nil, observe.ErrNoEngine
 }
 
 // Nodes queries the agent of every node for its status.

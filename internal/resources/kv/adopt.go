@@ -52,7 +52,6 @@ func (r *Resource) restored(ctx context.Context, m *model) (*api.Restored, error
 	if err != nil {
 		return nil, err
 	}
-	defer c.Close()
 	return r.env.Adopted.Adoptable(ctx, c)
 }
 

@@ -68,7 +68,6 @@ func (r *Resource) get(ctx context.Context, m *model) (api.KVPair, error) {
 	if err != nil {
 		return api.KVPair{}, err
 	}
-	defer c.Close()
 	pair, _, err := c.Get(ctx, m.Key.ValueString(), m.read())
 	return pair, err
 }
@@ -86,7 +85,6 @@ func (r *Resource) write(ctx context.Context, m *model, index uint64) error {
 	if err != nil {
 		return err
 	}
-	defer c.Close()
 	key, flags := m.Key.ValueString(), uint64(m.Flags.ValueInt64())
 	if index != 0 {
 		pair, _, err := c.Get(ctx, key, m.read()) // the write reports an error
@@ -124,7 +122,6 @@ func (r *Resource) remove(ctx context.Context, m *model) error {
 	if err != nil {
 		return err
 	}
-	defer c.Close()
 	key := m.Key.ValueString()
 	ok, err := c.DeleteCAS(ctx, key, uint64(m.ModifyIndex.ValueInt64()), api.Write{Partition: m.Partition.ValueString()})
 	if ok && err == nil {

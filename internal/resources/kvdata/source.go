@@ -76,7 +76,6 @@ func (s *source) read(ctx context.Context, w Where, what string, ds *diag.Diagno
 	}
 	c, err := s.env.Client(ctx, target)
 	if err == nil {
-		defer c.Close()
 		c.AuthorizeAll()
 		err = fn(ctx, c, api.Read{Consistency: api.Consistent, Partition: w.Partition.ValueString()})
 	}

@@ -34,7 +34,6 @@ func (r *Resource) withKeys(ctx context.Context, m *model, use func(*api.Client,
 	if err != nil {
 		return err
 	}
-	defer c.Close()
 	c.AuthorizeAll()
 	current, err := kvdata.List(listing, c, m.Prefix.ValueString(), api.Read{Consistency: api.Consistent, Partition: m.Partition.ValueString()})
 	if err == nil {

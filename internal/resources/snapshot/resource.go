@@ -162,7 +162,6 @@ func (r *Resource) save(ctx context.Context, m *model, ds *diag.Diagnostics) {
 	}
 	var info api.SnapshotInfo
 	if err == nil {
-		defer c.Close()
 		info, err = save(ctx, c, m.Partition.ValueString(), m.File.ValueString(), recipients)
 	}
 	if err != nil {
@@ -207,11 +206,7 @@ func (r *Resource) client(ctx context.Context, m *model) (*api.Client, error) {
 	if _, id, ok, err := p.Adopt(ctx); err != nil || !ok && id == "" {
 		return nil, err
 	}
-	c, err := r.env.Reach(ctx, l, "")
-	if err != nil {
-		return nil, err
-	}
-	return c.Client(ctx)
+	return r.env.Client(ctx, env.Target{Location: m.Location})
 }
 
 // Schema implements resource.Resource.

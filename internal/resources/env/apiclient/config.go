@@ -56,7 +56,7 @@ func (c Config) CheckEndpoints() error {
 
 // Client returns a client of the given endpoints, or of the default ones if there are none.
 func (c Config) Client(endpoints []string) (*api.Client, error) {
-	token, err := c.token()
+	token, err := c.ResolveToken()
 	if err != nil {
 		return nil, err
 	}
@@ -105,7 +105,8 @@ func (c Config) defaultEndpoints(hasToken bool) ([]string, error) {
 	return all, nil
 }
 
-func (c Config) token() (string, error) {
+// ResolveToken returns the token of the attribute or of the environment, or the empty string.
+func (c Config) ResolveToken() (string, error) {
 	text, err := valueOrFile(c.Token, "HOLDFAST_HTTP_TOKEN_FILE", textfile.Read, maxToken)
 	token := strings.TrimSpace(cmp.Or(strings.TrimSpace(string(text)), os.Getenv("HOLDFAST_HTTP_TOKEN")))
 	if strings.ContainsFunc(token, func(r rune) bool { return r < ' ' || r > '~' }) {

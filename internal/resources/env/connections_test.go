@@ -26,7 +26,9 @@ func TestClientWithoutEngines(t *testing.T) {
 		"unfinished": {&platform.Ownership{OwnerID: "w", Unfinished: true}, false},
 		"rebuilding": {new(platform.RebuildOwnership("w", nil)), true},
 	} {
-		_, err := (&env.Cluster{Platform: &clustertest.Platform{Owner: tc.hold}}).Client(t.Context())
+		p := &clustertest.Platform{Exists: true, Owner: tc.hold}
+		e := &env.Env{Local: func(string) (platform.Platform, error) { return p, nil }}
+		_, err := e.Client(t.Context(), env.Target{Local: &env.LocalObject{Directory: "/c"}})
 		if !errors.Is(err, observe.ErrNoEngine) || errors.Is(err, api.ErrSetupPending) != tc.pending {
 			t.Errorf("%s: %v", name, err)
 		}
