@@ -90,6 +90,9 @@ func TestPendingServer(t *testing.T) {
 		}
 		return nil
 	})
+	for _, stat := range []string{`"num_peers":"0"`, `"state":"Follower"`, `"leader":"false"`, `"members":"2"`} { // scripts join until there are peers
+		b.expect("GET /v1/agent/self", "", http.StatusOK, stat)
+	}
 	held := make(chan error, 1)
 	go func() { held <- a.responds("PUT /v1/kv/k v", "", http.StatusOK, "true") }()
 	c.start()
@@ -104,6 +107,7 @@ func TestPendingServer(t *testing.T) {
 		t.Errorf("a write from before the bootstrap: %v", err)
 	}
 	c.eventually("GET /v1/catalog/services", `"early":[],"reloaded":[]`)
+	a.eventually("GET /v1/agent/self", `"num_peers":"2"`)
 	a.await("DNS", a.resolves("early.service.consul.", dns.RcodeSuccess))
 	a.await("the health port", func() error {
 		if status, err := a.health(); status != http.StatusOK {

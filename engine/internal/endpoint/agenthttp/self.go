@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
@@ -58,9 +59,12 @@ func (e *Endpoints) Self(w http.ResponseWriter, r *http.Request, p *request.Para
 		Server                                                    bool
 		Version, HoldfastVersion, BuildDate                       string
 	}
-	stats := statsOf(&s, p.Partition, len(known))
+	stats := statsOf(&s)
+	stats["serf_lan"] = gossipStats(e.members(known))
 	if e.node.Relays {
 		stats["consul"] = map[string]string{"server": "false", "known_servers": strconv.Itoa(liveServers)}
+	} else {
+		stats["consul"], stats["raft"] = serverStats(&s, p.Partition, known)
 	}
 	return request.WriteJSON(w, struct {
 		Config      config
@@ -75,28 +79,43 @@ func (e *Endpoints) Self(w http.ResponseWriter, r *http.Request, p *request.Para
 	}, p.Pretty)
 }
 
-// statsOf returns human-readable statistics, formatted as strings.
-func statsOf(s *api.NodeStores, partition string, servers int) map[string]map[string]string {
-	stats := map[string]map[string]string{
+// statsOf returns human-readable statistics of the process, formatted as strings.
+func statsOf(s *api.NodeStores) map[string]map[string]string {
+	return map[string]map[string]string{
 		"build":   {"version": s.Version, "revision": built().SHA},
 		"runtime": {"arch": runtime.GOARCH, "os": runtime.GOOS, "version": runtime.Version(), "goroutines": strconv.Itoa(runtime.NumGoroutine()), "cpu_count": strconv.Itoa(runtime.NumCPU())},
 	}
+}
+
+// serverStats returns the groups that only a server has. One without a cluster is a follower with an empty log and no peers,
+// whichever servers it has discovered, because scripts run consul join until it has peers.
+func serverStats(s *api.NodeStores, partition string, servers []contract.Member) (consul, raft map[string]string) {
+	part, peers := api.Partition{State: "Follower", LastContactMS: -1}, 0
 	for i := range s.Stores {
-		for _, part := range s.Stores[i].Partitions {
-			if part.Name != partition {
-				continue
-			}
-			number := func(n uint64) string { return strconv.FormatUint(n, 10) }
-			stats["consul"] = map[string]string{
-				"server": "true", "bootstrap": "false", "known_datacenters": "1", "leader": strconv.FormatBool(part.State == "Leader"), "leader_addr": part.LeaderAddr,
-			}
-			stats["raft"] = map[string]string{
-				"state": part.State, "term": number(part.Term), "commit_index": number(part.CommitIndex), "applied_index": number(part.AppliedIndex),
-				"last_log_index": number(part.LastIndex), "num_peers": strconv.Itoa(max(servers-1, 0)), "last_contact": lastContact(part.LastContactMS),
+		for _, p := range s.Stores[i].Partitions {
+			if p.Name == partition {
+				part, peers = p, max(len(servers)-1, 0)
 			}
 		}
 	}
-	return stats
+	number := func(n uint64) string { return strconv.FormatUint(n, 10) }
+	consul = map[string]string{
+		"server": "true", "bootstrap": "false", "known_datacenters": "1", "leader": strconv.FormatBool(part.State == "Leader"), "leader_addr": part.LeaderAddr,
+	}
+	raft = map[string]string{
+		"state": part.State, "term": number(part.Term), "commit_index": number(part.CommitIndex), "applied_index": number(part.AppliedIndex),
+		"last_log_index": number(part.LastIndex), "num_peers": strconv.Itoa(peers), "last_contact": lastContact(part.LastContactMS),
+	}
+	return consul, raft
+}
+
+// gossipStats counts the members, as /v1/agent/members lists them.
+func gossipStats(members []agentMember) map[string]string {
+	count := map[gossip.Status]int{}
+	for i := range members {
+		count[gossip.Status(members[i].Status)]++
+	}
+	return map[string]string{"members": strconv.Itoa(len(members)), "failed": strconv.Itoa(count[gossip.Failed]), "left": strconv.Itoa(count[gossip.Left])}
 }
 
 func lastContact(ms int64) string {
