@@ -59,6 +59,7 @@ const (
 	Joining            Kind = "joining"
 	Lagging            Kind = "lagging"
 	PartialPartition   Kind = "partial_partition"
+	PortBlocked        Kind = "port_blocked"
 	UDPBlocked         Kind = "udp_blocked"
 	DataQuota          Kind = "data_quota"
 	PrefixQuota        Kind = "prefix_quota"
@@ -140,6 +141,7 @@ var kinds = []kindInfo{
 	{Lagging, noQuorum, "A server lags behind the leader"},
 	{NotServing, down, "A server is not ready"},
 	{PartialPartition, noQuorum, "Two servers reach each other only through a third"},
+	{PortBlocked, 0, "A running node accepts no connections from other nodes"},
 	{DataQuota, 0, "The data is near or above its quota"},
 	{Overloaded, 0, "A node refuses requests because it is overloaded"},
 	{Draining, 0, "A node is drained from its load balancer"},

@@ -15,6 +15,8 @@
 //
 //	'p'  a sequence of packets from the dialer: length (2 bytes, little-endian), payload
 //	's'  one serf stream, unmodified
+//	'c'  a request to connect to the dialer, which doubts that others can (callback.go)
+//	'n'  that connection, on which nothing follows
 //
 // A packet is queued while its connection is being established, and may be dropped like a datagram. After a failure,
 // packets to that address are dropped briefly, so that a dead node costs little.

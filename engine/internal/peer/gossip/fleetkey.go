@@ -81,10 +81,14 @@ func (i *issuer) review(now time.Time, revoked bool) {
 // StatementFor returns the statement for the node at the other end of an authenticated connection.
 func (p *Pool) StatementFor(conn net.Conn, node string) (Statement, error) {
 	s, err := p.statement()
-	if err == nil && p.issuer != nil {
+	if err != nil {
+		return s, err
+	}
+	p.transport.Load().accepted.Store(true)
+	if p.issuer != nil {
 		s.Tags[fleetKeyTag], s.FleetKey = p.issuer.issue(p.cfg.Recheck(conn, node))
 	}
-	return s, err
+	return s, nil
 }
 
 // reviewFleetKeys keeps the key of a server current, or the keys of a client node. Only listen calls it.

@@ -98,7 +98,7 @@ const addressTag = "addr"
 // Pool is a node's membership in gossip. Its methods are safe for concurrent use. Only Join, Leave, ForceLeave and
 // Close block on the network.
 //
-// Besides serf's goroutines, it starts run, listen, the inquiries and the socket's reader, which Close waits for, and the two that save
+// Besides serf's goroutines, it starts run, listen, checkReachability, the inquiries and the socket's reader, which Close waits for, and the two that save
 // members and keys, which Close does not wait for because a disk may hang.
 type Pool struct {
 	cfg         Config
@@ -131,6 +131,8 @@ type Pool struct {
 	announced  map[string]string // the gossiped tags; for run, and then for listen
 	announcing atomic.Bool       // serf does not allow concurrent changes of them
 
+	failedCallbacks failedCallbacks
+
 	invite   func(address string) bool // may be nil
 	external externalCoordinates
 	keys     *keyringFile          // set before serf; nil unless a keyring is stored
@@ -147,6 +149,7 @@ func Start(cfg Config) *Pool {
 	}
 	p := &Pool{cfg: cfg, log: cfg.Logger, started: time.Now(), serfEvents: make(chan serf.Event, 256), dirty: make(chan struct{}, 1), leaving: make(chan struct{}), stop: make(chan struct{})}
 	p.joining = make(chan struct{}, 1)
+	p.failedCallbacks.nodes = map[string]failedCallback{}
 	p.events.changed, p.signer = make(chan struct{}), newSigner()
 	if cfg.Trust != nil {
 		p.witness, p.inquiries = newWitness(&cfg), make(chan *inquiry)
@@ -195,6 +198,7 @@ func (p *Pool) run() {
 		}
 	})
 	p.wg.Go(func() { p.listen(ctx) })
+	p.wg.Go(p.checkReachability)
 	joined := false // until a join succeeds, contact all seeds: members that found this node first may have stale information about it
 	for wait := p.cfg.Probe / 10; ; wait = min(2*wait, p.cfg.JoinEvery) {
 		seeds := p.seeds(ctx, p.savedSeeds())
@@ -250,6 +254,7 @@ func (p *Pool) create() bool {
 		udp.saltOf = p.saltOf
 	}
 	t := newTransport(p.cfg.Dial, udp, ip, port)
+	t.callback = p.serveCallback
 	s, err := serf.Create(p.serfConfig(t))
 	if err != nil {
 		p.log.Error("could not start gossip", "error", err)

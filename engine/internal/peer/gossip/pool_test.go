@@ -25,6 +25,9 @@ type lan struct {
 	lossy atomic.Bool // packets are lost, streams are not
 	// nextDial delays the next connection that is opened.
 	nextDial atomic.Int64
+	// closed has the addresses at which a firewall drops connections, and callbacks counts the requests for one.
+	closed    sync.Map
+	callbacks atomic.Int32
 
 	hasUDP     func(name string) bool // nil if no node has a socket
 	sockets    sync.Map               // by address
@@ -54,8 +57,12 @@ func (l *lan) start(name, role string) *Pool {
 			return func() bool { return !l.distrust.Load() && !l.isRevoked(node, "") }
 		},
 		Seeds: func(context.Context) []Seed { return []Seed{{"a", addressOf("a")}, {"b", addressOf("b")}} },
-		Dial: func(_ context.Context, _, address string) (net.Conn, error) {
+		Dial: func(ctx context.Context, _, address string) (net.Conn, error) {
 			time.Sleep(time.Duration(l.nextDial.Swap(0)))
+			if _, closed := l.closed.Load(address); closed {
+				<-ctx.Done()
+				return nil, ctx.Err()
+			}
 			to, ok := l.pools.Load(address)
 			if !ok {
 				return nil, errors.New("connection refused")
@@ -83,6 +90,9 @@ func (c *lanConn) Write(b []byte) (int, error) {
 		c.kind = b[0]
 		if c.kind == forPackets {
 			c.lan.handshakes.Add(1)
+		}
+		if c.kind == forCallback {
+			c.lan.callbacks.Add(1)
 		}
 	} else if c.kind == forPackets && c.lan.lossy.Load() {
 		return len(b), nil

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/memberlist"
@@ -28,8 +29,10 @@ type Dial func(ctx context.Context, name, address string) (net.Conn, error)
 type Recheck func(conn net.Conn, node string) func() bool
 
 const (
-	forPackets = 'p'
-	forStream  = 's'
+	forPackets  = 'p'
+	forStream   = 's'
+	forCallback = 'c'
+	forNothing  = 'n'
 
 	// maxPacket bounds the size of a packet. Packets sent by this package have at most packetSize bytes plus encryption
 	// overhead.
@@ -60,6 +63,11 @@ type transport struct {
 	streams chan net.Conn           // to memberlist; never closed
 	done    chan struct{}           // closed by Shutdown
 	wg      sync.WaitGroup
+
+	// callback serves a connection of the type forCallback. It may be nil, and is set before the first connection.
+	callback func(conn net.Conn, from string)
+	// accepted is set once another node has connected to this one, and delivered by each packet.
+	accepted, delivered atomic.Bool
 
 	mu struct {
 		sync.Mutex
@@ -125,7 +133,12 @@ func (t *transport) DialTimeout(addr string, timeout time.Duration) (net.Conn, e
 
 // DialAddressTimeout implements memberlist.NodeAwareTransport.
 func (t *transport) DialAddressTimeout(to memberlist.Address, timeout time.Duration) (net.Conn, error) {
-	conn, err := t.connect(to, forStream, timeout)
+	return t.open(to, forStream, timeout)
+}
+
+// open is connect for a connection that Shutdown closes.
+func (t *transport) open(to memberlist.Address, kind byte, timeout time.Duration) (net.Conn, error) {
+	conn, err := t.connect(to, kind, timeout)
 	if err != nil {
 		return nil, err
 	}
@@ -193,6 +206,7 @@ func (t *transport) take(conn net.Conn, from string) {
 		_ = conn.Close()
 		return
 	}
+	t.accepted.Store(true)
 	t.mu.conns[conn] = struct{}{}
 	t.wg.Go(func() { t.read(conn, from) })
 }
@@ -219,7 +233,10 @@ func (t *transport) read(conn net.Conn, from string) {
 		}
 		return
 	}
-	defer func() { _ = conn.Close() }() // it was only read
+	defer func() { _ = conn.Close() }() // nothing is buffered
+	if kind[0] == forCallback && t.callback != nil {
+		t.callback(conn, from)
+	}
 	if kind[0] != forPackets {
 		return
 	}
@@ -228,22 +245,27 @@ func (t *transport) read(conn net.Conn, from string) {
 	}
 	for {
 		_ = conn.SetReadDeadline(time.Now().Add(2 * idleTime))
-		var head [2]byte
-		if _, err := io.ReadFull(conn, head[:]); err != nil {
-			return
-		}
-		b := make([]byte, binary.LittleEndian.Uint16(head[:]))
-		if _, err := io.ReadFull(conn, b); err != nil {
-			return
-		}
-		if !t.deliver(b, conn.RemoteAddr()) {
+		b, err := readPacket(conn)
+		if err != nil || !t.deliver(b, conn.RemoteAddr()) {
 			return
 		}
 	}
 }
 
+// readPacket reads a length and that many bytes.
+func readPacket(conn net.Conn) ([]byte, error) {
+	var head [2]byte
+	if _, err := io.ReadFull(conn, head[:]); err != nil {
+		return nil, err
+	}
+	b := make([]byte, binary.LittleEndian.Uint16(head[:]))
+	_, err := io.ReadFull(conn, b)
+	return b, err
+}
+
 // deliver passes a packet to memberlist. It returns false if the transport shuts down.
 func (t *transport) deliver(packet []byte, from net.Addr) bool {
+	t.delivered.Store(true)
 	select {
 	case t.packets <- &memberlist.Packet{Buf: packet, From: from, Timestamp: time.Now()}:
 		return true

@@ -177,9 +177,9 @@ func (f *Frontend) SetRoundTrip(trip time.Duration) { f.admit.SetRoundTrip(trip)
 // ListenPeers opens the server port. Connections wait until Mux().Serve is called.
 func (f *Frontend) ListenPeers() error {
 	if err := f.mux.Listen(f.opts.ServerAddress); err != nil {
-		return listenError("server RPC", f.opts.ServerAddress, "ports.server", err)
+		return f.opts.serverPortError(err)
 	}
-	if address := f.opts.Listeners.Gossip; address != "" {
+	if address := f.opts.Listeners.Gossip; address != "" && address != f.opts.ServerAddress {
 		f.mux.AddListener(f.listenEventually("the gossip port", "ports.serf_lan", address, f.sockets.Network(f.opts.Network).Listen))
 	}
 	return nil
@@ -245,15 +245,7 @@ func (f *Frontend) Problems(now time.Time) (found []api.Problem) {
 		found = append(found, *p)
 	}
 	if pool := f.Gossip(); pool != nil {
-		if err := pool.KeyringErr(); err != nil {
-			found = append(found, api.Problem{Kind: string(health.Other), What: "this node does not gossip", Why: err.Error(), Next: "Gossip starts within a minute after the file is restored"})
-		}
-		if pool.UDPBlocked() {
-			found = append(found, api.Problem{
-				Kind: string(health.UDPBlocked), What: "gossip needs a new connection for most probes",
-				Why: "most nodes do not respond over UDP", Next: "To save CPU time, open the server port for UDP between all nodes",
-			})
-		}
+		found = append(found, f.gossipProblems(pool)...)
 	}
 	if p := f.balancer.Problem(); p != nil {
 		p.Kind = string(health.Draining)

@@ -183,6 +183,14 @@ func listenError(what, addr, field string, err error) error {
 	return fmt.Errorf("listening for %s on %s: %w: is another engine running? Stop it, or choose another %s", what, addr, err, field)
 }
 
+// serverPortError is listenError for ServerAddress, which is the gossip port on a client node with Consul's defaults.
+func (o *Options) serverPortError(err error) error {
+	if o.ServerAddress == o.Listeners.Gossip {
+		return listenError("gossip", o.ServerAddress, "ports.serf_lan", err)
+	}
+	return listenError("server RPC", o.ServerAddress, "ports.server", err)
+}
+
 // portChecker returns a function that checks whether listen could open an address. A nil listen is TCP.
 func portChecker(listen func(string) (net.Listener, error)) func(string) error {
 	if listen == nil {
@@ -206,7 +214,7 @@ func (f *Frontend) CheckPorts() error {
 		checkServer = portChecker(cfg.Network.Listen)
 	}
 	if err := checkServer(cfg.ServerAddress); err != nil {
-		return listenError("server RPC", cfg.ServerAddress, "ports.server", err)
+		return cfg.serverPortError(err)
 	}
 	for _, a := range cfg.apiAddresses() {
 		if strings.HasPrefix(a.address, UnixScheme) {
