@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"strconv"
 	"syscall"
 
 	"github.com/google/uuid"
@@ -31,7 +32,10 @@ func startNode(ctx context.Context, c *config.Config, cfg node.Config) (runningN
 		return node.Start(ctx, cfg)
 	}
 	cfg.Gossip.AwaitJoin = c.Client.AwaitJoin
-	if cfg.AdvertiseAddress = c.Client.Advertise; cfg.Gossip.Lookup == nil {
+	cfg.AdvertiseAddress = c.Client.Advertise
+	_, port, _ := net.SplitHostPort(c.Client.Advertise) // validated
+	cfg.ServerPort, _ = strconv.Atoi(port)              // likewise
+	if cfg.Gossip.Lookup == nil {
 		cfg.Gossip.Lookup = lookup(c.Client.Join, defaultServerPort, cfg.Logger)
 	}
 	if cfg.Security != nil {

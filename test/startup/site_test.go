@@ -123,6 +123,7 @@ type machine struct {
 	host    string // its host name; that of the test by default
 	engine  bool   // it runs holdfast engine instead of consul agent
 	config  map[string]any
+	ports   map[string]any // replaces the usual ones
 	process *harness.Process
 	starts  int
 }
@@ -145,6 +146,9 @@ func (m *machine) configure() string {
 	m.t.Helper()
 	m.config["data_dir"], m.config["bind_addr"], m.config["client_addr"] = m.dir, m.address, m.address
 	m.config["ports"] = map[string]any{"server": json.Number(serverPort), "http": json.Number(httpPort), "dns": json.Number(dnsPort), "serf_lan": -1}
+	if m.ports != nil {
+		m.config["ports"] = m.ports
+	}
 	file := m.dir + ".json"
 	if err := harness.WriteConfig(file, m.config); err != nil {
 		m.t.Fatal(err)

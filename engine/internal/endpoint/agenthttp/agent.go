@@ -37,6 +37,7 @@ type Config struct {
 	Others              *prepared.Others
 	Metrics, Prometheus http.Handler
 	Addresses           Addresses
+	GossipPort          string // ports.serf_lan, or empty
 	Drainer             Drainer
 	Diagnostics         Diagnoser // nil for a backend of another module
 	Reload              func(context.Context) error

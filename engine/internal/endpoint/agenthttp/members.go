@@ -147,12 +147,18 @@ type Leaver interface {
 // defaultServerPort is used for an address without a port.
 const defaultServerPort = "8300"
 
-// withPort adds the default port to an address that has no port.
-func withPort(address string) string {
+// withPorts returns the addresses to try. Without a port, the host may be a server, or a client node that listens only on the
+// gossip port. As in Consul, that is assumed to be the same as this node's.
+func withPorts(address, gossipPort string) []string {
 	if _, _, err := net.SplitHostPort(address); err == nil {
-		return address
+		return []string{address}
 	}
-	return net.JoinHostPort(strings.Trim(address, "[]"), defaultServerPort)
+	host := strings.Trim(address, "[]")
+	all := []string{net.JoinHostPort(host, defaultServerPort)}
+	if gossipPort != "" && gossipPort != defaultServerPort {
+		all = append(all, net.JoinHostPort(host, gossipPort))
+	}
+	return all
 }
 
 // Join is PUT /v1/agent/join/ADDRESS.
@@ -166,18 +172,21 @@ func (e *Endpoints) Join(w http.ResponseWriter, r *http.Request, p *request.Para
 	case p.WAN:
 		return errNoWAN
 	}
-	address := withPort(p.Rest)
-	var err error
-	if pool == nil {
-		err = e.cfg.Joiner.JoinCluster(r.Context(), address)
-	} else {
-		_, err = pool.Join([]gossip.Seed{{Address: address}})
+	var failures []string
+	for _, address := range withPorts(p.Rest, e.cfg.GossipPort) {
+		var err error
+		if pool == nil {
+			err = e.cfg.Joiner.JoinCluster(r.Context(), address)
+		} else {
+			_, err = pool.Join([]gossip.Seed{{Address: address}})
+		}
+		if err == nil {
+			w.WriteHeader(http.StatusOK)
+			return nil
+		}
+		failures = append(failures, fmt.Sprintf("%s: %v", address, err))
 	}
-	if err != nil {
-		return request.Error(http.StatusInternalServerError, fmt.Sprintf("no cluster member responds at %s: %v", address, err))
-	}
-	w.WriteHeader(http.StatusOK)
-	return nil
+	return request.Error(http.StatusInternalServerError, "no cluster member responds at "+strings.Join(failures, "; or at "))
 }
 
 // ForceLeave is PUT /v1/agent/force-leave/NODE.

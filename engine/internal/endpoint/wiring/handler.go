@@ -56,6 +56,7 @@ type Config struct {
 	Autopilot           operatorhttp.Autopilot
 	ServersByNodeID     bool
 	Addresses           agenthttp.Addresses
+	GossipPort          string
 	Reload              func(context.Context) error
 	Stop                func()
 	Datacenters         request.Datacenters
@@ -141,7 +142,7 @@ func NewHandler(cfg Config) http.Handler {
 		ACL:     aclhttp.New(node, guard, reader),
 		Agent: agenthttp.New(node, guard, reader, agenthttp.Config{
 			Backend: backend, Joiner: joiner, Others: others, Metrics: cfg.Metrics, Prometheus: cfg.Prometheus,
-			Addresses: cfg.Addresses, Drainer: cfg.Drainer, Reload: cfg.Reload, Stop: cfg.Stop, Diagnostics: cfg.Diagnostics,
+			Addresses: cfg.Addresses, GossipPort: cfg.GossipPort, Drainer: cfg.Drainer, Reload: cfg.Reload, Stop: cfg.Stop, Diagnostics: cfg.Diagnostics,
 		}),
 		Operator: operatorhttp.New(node, guard, reader, operatorhttp.Config{
 			Backend: backend, Surveyor: cfg.Surveyor, Autopilot: cfg.Autopilot, ServersByNodeID: cfg.ServersByNodeID, Drainer: cfg.Drainer,

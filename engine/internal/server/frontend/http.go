@@ -82,6 +82,7 @@ func (f *Frontend) withCommon(cfg wiring.Config, anyHost bool) wiring.Config {
 	cfg.Datacenter, cfg.Times, cfg.Reload, cfg.Stop, cfg.Stopping = o.Datacenter, o.Times, o.Reload, o.Stop, f.Draining().Done()
 	cfg.Restrictions = o.Restrictions
 	cfg.Addresses = httpapi.Addresses{Server: o.AdvertiseAddress, DNS: o.DNSAddress, Domain: o.Domain}
+	_, cfg.GossipPort, _ = net.SplitHostPort(o.Listeners.Gossip) // empty without that listener
 	cfg.Hosts = append(httpapi.LoopbackNames(), o.HTTPHosts...)
 	if anyHost {
 		cfg.Hosts = []string{"*"} // either TLS proves to the client that the name is this node's, or no browser can reach the listener
