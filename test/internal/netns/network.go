@@ -9,7 +9,6 @@ package netns
 
 import (
 	"bytes"
-	"encoding/binary"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -32,8 +31,11 @@ type route struct{ from, to netip.Addr }
 
 // link carries packets in one direction.
 type link struct {
+	to    *Host
+	delay atomic.Int64
+	// packets is created for the first delayed packet, because a line is large and a network has many links. Only the
+	// goroutine that forwards the sender's packets uses it.
 	packets *delay.Line[[]byte]
-	delay   atomic.Int64
 
 	mu      sync.Mutex
 	filters []*filter // one per active fault
@@ -58,12 +60,7 @@ func New(hosts int) (*Network, error) {
 	}
 	for _, from := range n.Hosts {
 		for _, to := range n.Hosts {
-			packets, err := delay.New(func(p []byte) { _, _ = to.tun.Write(p) }) // a failed write is a lost packet
-			if err != nil {
-				n.Close()
-				return nil, err
-			}
-			n.links[route{from.Addr, to.Addr}] = &link{packets: packets}
+			n.links[route{from.Addr, to.Addr}] = &link{to: to}
 		}
 	}
 	for _, h := range n.Hosts {
@@ -74,13 +71,15 @@ func New(hosts int) (*Network, error) {
 
 // Close stops forwarding and releases the namespaces.
 func (n *Network) Close() {
-	for _, l := range n.links {
-		l.packets.Close()
-	}
 	for _, h := range n.Hosts {
 		h.close()
 	}
 	n.running.Wait()
+	for _, l := range n.links {
+		if l.packets != nil {
+			l.packets.Close()
+		}
+	}
 }
 
 // SetDelay sets the one-way delay between any two hosts.
@@ -108,10 +107,7 @@ func (n *Network) DropLarge(from, to *Host, size int) (restore func()) {
 
 // Firewall drops the packets from one host to a TCP or UDP port of another until restore is called.
 func (n *Network) Firewall(from, to *Host, port uint16) (restore func()) {
-	return n.filter(from, to, func(packet []byte) bool {
-		payload := packet[min(len(packet), 4*int(packet[0]&0xf)):]
-		return len(payload) >= 4 && binary.BigEndian.Uint16(payload[2:]) == port
-	})
+	return n.filter(from, to, func(packet []byte) bool { return headerOf(packet).destination == port })
 }
 
 func (n *Network) filter(from, to *Host, f filter) (restore func()) {
@@ -132,7 +128,26 @@ func (l *link) drops(packet []byte) bool {
 	return slices.ContainsFunc(l.filters, func(f *filter) bool { return (*f)(packet) })
 }
 
-// forward queues the IPv4 packets that a host sends, until its device is closed.
+// send delivers a packet after the link's delay, and keeps the order of packets when that changes.
+func (l *link) send(packet []byte) {
+	d := time.Duration(l.delay.Load())
+	if l.packets == nil && d == 0 {
+		l.deliver(packet)
+		return
+	}
+	if l.packets == nil {
+		var err error
+		l.packets, err = delay.New(l.deliver)
+		if err != nil {
+			return // the packet is lost, and the next one tries again
+		}
+	}
+	l.packets.Put(bytes.Clone(packet), d)
+}
+
+func (l *link) deliver(packet []byte) { _, _ = l.to.tun.Write(packet) } // a failed write is a lost packet
+
+// forward passes on the IPv4 packets that a host sends, until its device is closed.
 func (n *Network) forward(from *Host) {
 	b := make([]byte, mtu)
 	for {
@@ -145,7 +160,7 @@ func (n *Network) forward(from *Host) {
 		}
 		destination := netip.AddrFrom4([4]byte(b[16:20]))
 		if l := n.links[route{from.Addr, destination}]; l != nil && !l.drops(b[:size]) {
-			l.packets.Put(bytes.Clone(b[:size]), time.Duration(l.delay.Load()))
+			l.send(b[:size])
 		}
 	}
 }

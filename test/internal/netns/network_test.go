@@ -45,6 +45,18 @@ func TestNetwork(t *testing.T) {
 	second()
 	expect("after the cuts", b, time.Minute, true)
 
+	open := n.Admit(a, []uint16{81}, []uint16{80})
+	expect("with other ports admitted", b, 100*time.Millisecond, false)
+	open()
+	n.Admit(a, []uint16{80}, nil)
+	n.Admit(b, nil, nil)
+	expect("with the port admitted, from a host that admits none", b, time.Minute, true)
+	plug := n.Unplug(b)
+	expect("while unplugged", b, 100*time.Millisecond, false)
+	plug()
+	n.SetDelay(time.Millisecond)
+	expect("with a delay", b, time.Minute, true)
+
 	restore := n.Firewall(b, a, 80)
 	n.Firewall(a, c, 80)
 	n.DropLarge(c, a, 1500)
