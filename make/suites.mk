@@ -229,6 +229,13 @@ testconsul: build $(BIN)/testreport ## test beside Consul, and with Nomad, HAPro
 	@$(call on_path,FIND_CONSUL FIND_CONSUL_PROVIDER FIND_NOMAD) \
 	  HOLDFAST_TEST_CONSUL=1 $(TEST) -count=1 -timeout 40m $(CONSUL_ARGS) ./test/consul | $(REPORT)
 
+.PHONY: testoperations
+testoperations: export HOLDFAST_RELEASED_BINARY = $(LATEST_RELEASE)
+# A sequence mostly waits for timers. Its processes need a fifth of a CPU, and elect no leader if they get much less.
+testoperations: build $(BIN)/testreport $(LATEST_RELEASE) ## as root: Consul and Holdfast go through the same restarts, replacements and rebuilds (SEQUENCES=12, SEQUENCE='seed: wipe s1')
+	@$(call on_path,FIND_CONSUL) HOLDFAST_TEST_CONSUL=1 HOLDFAST_FAULT_LOGS=$(BIN) \
+	  $(TEST) -count=1 -parallel $(JOBS) -timeout 2h ./test/operations -sequence '$(SEQUENCE)' $(if $(SEQUENCES),-sequences $(SEQUENCES)) | $(REPORT)
+
 .PHONY: testdocs
 testdocs: export HOLDFAST_RELEASED_BINARY = $(LATEST_RELEASE)
 testdocs: build deps terraform $(BIN)/testreport $(LATEST_RELEASE) ## run the commands in the README, the guides and the examples (DOCS_ARGS="-run Backup")

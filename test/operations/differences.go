@@ -1,0 +1,64 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package operations
+
+// A Remedy is what an operator does when Holdfast does not recover from a step.
+type Remedy int
+
+// The remedies.
+const (
+	// RestartClients restarts the client nodes.
+	RestartClients Remedy = iota + 1
+	// ListAllServers restarts the step's node with all servers in its retry_join.
+	ListAllServers
+	// RejoinEmpty does the same, and moves the node's data aside before the start.
+	RejoinEmpty
+	// ConfirmRestore repeats a refused restore with -other-cluster.
+	ConfirmRestore
+)
+
+// A Difference is a case in which Consul may recover unaided, and Holdfast needs an operator.
+type Difference struct {
+	// Row is the first column of its row in docs/reference/consul-differences.md.
+	Row    string
+	Remedy Remedy
+
+	applies func(before Layout, step Step) bool
+}
+
+var differences = []Difference{
+	{
+		Row:     "A server with `bootstrap_expect = 1` and no `retry_join` loses its volume",
+		Remedy:  RejoinEmpty,
+		applies: func(l Layout, step Step) bool { return step.Verb == Wipe && l.Node(step.Node).Seed },
+	},
+	{
+		Row:     "A backup is restored after all servers were rebuilt",
+		Remedy:  ConfirmRestore,
+		applies: func(_ Layout, step Step) bool { return step.Verb == Rebuild },
+	},
+	{
+		Row:     "All servers are rebuilt while client nodes of 0.5.0 or earlier run",
+		Remedy:  RestartClients,
+		applies: func(l Layout, step Step) bool { return step.Verb == Rebuild && l.sequence.OldClients },
+	},
+	{
+		Row:    "A client node of 0.5.0 or earlier starts while all servers in its `retry_join` are down",
+		Remedy: ListAllServers,
+		applies: func(l Layout, step Step) bool {
+			listed := l.listed(l.Node(step.Node))
+			return l.sequence.OldClients && len(listed) == 1 && listed[0].Name == step.Without
+		},
+	},
+}
+
+// Remedies returns those of the documented differences that apply to a step.
+func (l Layout) Remedies(step Step) (remedies []Remedy) {
+	for _, d := range differences {
+		if d.applies(l, step) {
+			remedies = append(remedies, d.Remedy)
+		}
+	}
+	return remedies
+}

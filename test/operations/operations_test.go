@@ -1,0 +1,138 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+//go:build linux
+
+package operations
+
+import (
+	"flag"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
+)
+
+var (
+	only      = flag.String("sequence", "", "run only this sequence, as a failing test prints it")
+	generated = flag.Uint64("sequences", 3, "how many sequences to generate")
+)
+
+// generatedSteps is the length of a generated sequence.
+const generatedSteps = 6
+
+// TestOperations runs the fixed sequences, and those of the night's sample.
+func TestOperations(t *testing.T) {
+	programs := findPrograms(t)
+	run := func(name, text string) {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			s, err := Parse(text)
+			if err != nil {
+				t.Fatal(err)
+			}
+			compare(t, s, programs)
+		})
+	}
+	if *only != "" {
+		run("given", *only)
+		return
+	}
+	for _, fixed := range Fixed {
+		run(fixed.Name, fixed.Text)
+	}
+	first := sample.Read(t).Seed * *generated
+	for i := range *generated {
+		run(fmt.Sprint("seed-", first+i), Generate(first+i, generatedSteps).String())
+	}
+}
+
+// findPrograms returns Consul and Holdfast. It skips the test unless make testoperations runs it, as root.
+func findPrograms(t *testing.T) [2]program {
+	t.Helper()
+	if os.Getenv("HOLDFAST_TEST_CONSUL") == "" {
+		t.Skip("HOLDFAST_TEST_CONSUL is not set: make testoperations runs this")
+	}
+	if os.Geteuid() != 0 {
+		t.Skip("network namespaces need root")
+	}
+	if os.Getenv("HOLDFAST_RELEASED_BINARY") == "" {
+		t.Skip("HOLDFAST_RELEASED_BINARY is not set: make testoperations builds it in a clone that has the latest release")
+	}
+	link := func(name string) string {
+		path, err := exec.LookPath(name)
+		if err != nil {
+			t.Fatal(err)
+		}
+		link := filepath.Join(t.TempDir(), "consul")
+		if err := os.Symlink(path, link); err != nil {
+			t.Fatal(err)
+		}
+		return link
+	}
+	return [2]program{
+		{name: "Consul", current: link("consul"), old: link("consul")},
+		{name: "Holdfast", current: link(os.Getenv("HOLDFAST_BINARY")), old: link(os.Getenv("HOLDFAST_RELEASED_BINARY")), holdfast: true},
+	}
+}
+
+// compare runs a sequence with both programs side by side, and judges the runs.
+func compare(t *testing.T, s Sequence, programs [2]program) {
+	t.Helper()
+	t.Log(s)
+	ca := testca.New(t, "operations")
+	certs := certificates{server: ca.Issue("server.dc1.consul", "localhost"), client: ca.Issue("client.dc1.consul", "localhost")}
+	var runners [2]*runner
+	for i, p := range programs {
+		at, err := newSite(p, s, certs, t.TempDir())
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer at.close()
+		runners[i] = &runner{site: at, logf: t.Logf}
+	}
+	var runs [2]Run
+	var running sync.WaitGroup
+	for i, r := range runners {
+		running.Go(func() { runs[i] = r.run(t.Context(), s) })
+	}
+	running.Wait()
+	violations := Judge(s, runs[0], runs[1])
+	if len(violations) == 0 {
+		return
+	}
+	t.Errorf("%s\nto repeat: make testoperations SEQUENCE='%s'", strings.Join(violations, "\n"), s)
+	for _, r := range runners {
+		keepLogs(t, r.site)
+	}
+}
+
+// keepLogs copies the logs of a site's nodes to the directory HOLDFAST_FAULT_LOGS, if that is set.
+func keepLogs(t *testing.T, s *site) {
+	t.Helper()
+	dir := os.Getenv("HOLDFAST_FAULT_LOGS")
+	if dir == "" {
+		return
+	}
+	prefix := filepath.Join(dir, strings.ToLower("operations-"+filepath.Base(t.Name())+"-"+s.name+"-"))
+	logs, err := filepath.Glob(filepath.Join(s.dir, "*.log"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, log := range logs {
+		text, err := os.ReadFile(log)
+		if err == nil {
+			err = os.WriteFile(prefix+filepath.Base(log), text, 0o600)
+		}
+		if err != nil {
+			t.Error(err)
+		}
+	}
+	t.Logf("the logs of %s are in %s*.log", s.name, prefix)
+}
