@@ -82,7 +82,7 @@ func (l *Log) adopt(runs []run, sum uint32) error {
 	for _, o := range ops {
 		o.since = now
 		if err := l.pushLocked(o); err != nil {
-			return inFile(l.cfg.Dir, damaged("%w. %s", err, olderRemedy))
+			return inFile(l.cfg.Dir, olderStore("%v", err))
 		}
 	}
 	tracker := &l.mu.tracker

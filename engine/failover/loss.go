@@ -58,7 +58,7 @@ func (o *opening) errMissing(side, dir string, files int) error {
 // withRemedy adds the next step to the cause of an error that reports a corrupt journal.
 func withRemedy(err error) error {
 	corrupt, ok := errors.AsType[*vfs.CorruptError](err)
-	if !ok || errors.Is(err, ErrSideMissing) {
+	if !ok || errors.Is(err, ErrSideMissing) || errors.Is(err, vfs.ErrOlderStore) {
 		return err
 	}
 	return vfs.Corrupt(corrupt.Path, "%w. Restore the side disk. "+keepPrimary, corrupt.Err)
@@ -76,7 +76,7 @@ func (o *opening) applyConsent(rec *logRecord, id Identity, file *fenceFile, fen
 	cause := o.trimRemains(*rec, id, fenced)
 	if cause == nil {
 		cause = o.checkRemains(*rec, id, fenced)
-		if cause != nil && !errors.Is(cause, errOlderStore) { // the files were just readable, so the next start tries again
+		if cause != nil && !errors.Is(cause, vfs.ErrOlderStore) { // the files were just readable, so the next start tries again
 			return fenced, cause
 		}
 	}
@@ -84,11 +84,12 @@ func (o *opening) applyConsent(rec *logRecord, id Identity, file *fenceFile, fen
 		cfg.Logger.Warn("an operator accepted the loss of journal records: replaying those that remain", "dir", cfg.Dir)
 		return fenced, removeDurably(cfg.FS, cfg.Dir, consentName)
 	}
-	if !unreplayable(cause) && !errors.Is(cause, ErrSideMissing) && !errors.Is(cause, ErrForeignJournal) {
+	unreplayable := errors.Is(cause, vfs.ErrCorrupt) // unlike a lock, a lack of permissions or the format of a later release
+	if !unreplayable && !errors.Is(cause, ErrSideMissing) && !errors.Is(cause, ErrForeignJournal) {
 		return fenced, cause
 	}
 	cfg.Logger.Warn("an operator accepted the loss of the side journal: starting from the data disk alone", "dir", cfg.Dir, "sides", rec.Armed)
-	if unreplayable(cause) {
+	if unreplayable {
 		o.keepRemains(*rec, id) // before the fence makes them look unneeded
 	}
 	fenced.seq += lostOperations // if the journal reappears, the fence has passed all its records
@@ -102,13 +103,7 @@ func (o *opening) applyConsent(rec *logRecord, id Identity, file *fenceFile, fen
 	return fenced, removeDurably(cfg.FS, cfg.Dir, consentName)
 }
 
-// unreplayable reports whether err is due to what the log's own journal contains. Nothing can overcome that, unlike a lock,
-// a lack of permissions or the format of a later release.
-func unreplayable(err error) bool {
-	return errors.Is(err, vfs.ErrCorrupt) || errors.Is(err, errOlderStore)
-}
-
-// checkRemains returns errOlderStore if the journals, which form a chain, do not continue the primary.
+// checkRemains returns vfs.ErrOlderStore if the journals, which form a chain, do not continue the primary.
 func (o *opening) checkRemains(rec logRecord, id Identity, fenced fence) error {
 	primary, err := o.cfg.Open()
 	if err != nil {

@@ -4,22 +4,30 @@
 package failover
 
 import (
-	"errors"
 	"fmt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // A primary that was restored from a snapshot of its disk has an old fence. Its journal has records above that fence, but
-// lacks the operations that only the primary received. A primary that has lost its tail looks the same, so an ordinary start
-// reports damage, which the other servers can repair. Only an operator's consent gives up the journal.
+// lacks the operations that only the primary received. A primary that has lost its tail looks the same, and so does a journal
+// that has lost the start or the end of a file. An ordinary start therefore classes all three as damage, which a leader can repair, but
+// states only what it knows. Only an operator's consent gives up the journal.
 
-// errOlderStore means that the primary lacks operations that precede those in its journal.
-var errOlderStore = errors.New("the store is older than its journal")
+// olderStore returns the error for operations that are missing between the primary and its journal.
+func olderStore(format string, args ...any) error {
+	return damaged("%w: %s. Both are intact if the data disk was restored from a snapshot; otherwise one of the disks has lost writes. "+
+		"If the other servers cannot elect a leader, as when all were restored, run `holdfast operator accept-journal-loss` with the "+
+		"store's directory on every such server, and start them together: writes that all data disks lack are then lost",
+		vfs.ErrOlderStore, fmt.Sprintf(format, args...))
+}
 
-// olderRemedy is the next step if a replay would leave a gap.
-const olderRemedy = "If the data disks of all servers were restored from snapshots, " +
-	"run `holdfast operator accept-journal-loss` with the store's directory on every server, and start them together"
+// gapAfter is olderStore for an append that does not continue the primary's last entry.
+func gapAfter(last, next uint64) error {
+	return olderStore("the log reaches entry %d, and the journal continues at %d", last, next)
+}
 
-// checkContinues returns errOlderStore if replaying a chain would leave a gap in a log with the given bounds. It writes
+// checkContinues returns vfs.ErrOlderStore if replaying a chain would leave a gap in a log with the given bounds. It writes
 // nothing. An epoch has no gap of its own, so the newest one is read only up to its first append.
 func (cfg *Config) checkContinues(first, last uint64, chain []run, sum uint32, fenced fence) error {
 	for i := range chain {
@@ -36,7 +44,7 @@ func (cfg *Config) checkContinues(first, last uint64, chain []run, sum uint32, f
 				last = min(last, o.index-1)
 			case o.kind != opAppend:
 			case last != 0 && o.firstIndex() > last+1:
-				return fmt.Errorf("%w: the log %s reaches entry %d, and the journal continues at %d", errOlderStore, cfg.Dir, last, o.firstIndex())
+				return inFile(cfg.Dir, gapAfter(last, o.firstIndex()))
 			case chain[i].epoch == chain[len(chain)-1].epoch:
 				return nil
 			case last == 0 || o.firstIndex() < first:

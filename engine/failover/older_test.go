@@ -19,8 +19,8 @@ import (
 )
 
 // TestRestoredPrimary runs random histories of appends, terms, stalls and restarts, and then combines the last side disk with
-// the data disk of every earlier step. The log opens with a prefix of the history or names the consent, and always opens
-// after that. No entry is replaced after a snapshot, because that leaves no gap to detect.
+// the data disk of every earlier step. The log opens with a prefix of the history or names the consent without calling
+// anything corrupt, and always opens after that. No entry is replaced after a snapshot, because that leaves no gap to detect.
 //
 // It fails without checkRemains.
 func TestRestoredPrimary(t *testing.T) {
@@ -126,7 +126,8 @@ func (m *machine) startRestored(name string, entries int, history []string) (ref
 	before, _ := m.mem.List(journalDir)
 	if err := m.open(t.Context()); err != nil {
 		refused = true
-		if !strings.Contains(err.Error(), "accept-journal-loss") {
+		text := err.Error()
+		if !errors.Is(err, vfs.ErrOlderStore) || !strings.Contains(text, "accept-journal-loss") || strings.Contains(text, "corrupt") {
 			t.Fatalf("%s: %v", name, err)
 		}
 		if err := vfs.WriteFileAtomic(m.mem, filepath.Join(dataDir, consentName), nil); err != nil {

@@ -123,7 +123,7 @@ func (p *primaryStore) apply(o *op, entries []*raft.Log) error {
 		}
 		// boltdb would silently accept an append that leaves a gap.
 		if p.last != 0 && entries[0].Index != p.last+1 {
-			return inFile(p.dir, damaged("cannot append at %d to a log that ends at %d. %s", entries[0].Index, p.last, olderRemedy))
+			return inFile(p.dir, gapAfter(p.last, entries[0].Index))
 		}
 		if err := p.store.StoreLogs(entries); err != nil {
 			return err

@@ -245,7 +245,7 @@ func chain(runs []run, sum uint32, fenced fence) ([]run, error) {
 				return nil, damaged("operation %d of epoch %d is older than operation %d of an earlier epoch", first, s.epoch, newest)
 			}
 			if newest != 0 && r.first != newest+1 { // an epoch follows needed records only if it has adopted them
-				return nil, damaged("operation %d was durable when epoch %d started; the chain ends at %d", r.first-1, s.epoch, newest)
+				return nil, olderStore("operation %d was durable when epoch %d started; the chain ends at %d", r.first-1, s.epoch, newest)
 			}
 			out = append(out, r)
 			newest = r.last
@@ -257,12 +257,21 @@ func chain(runs []run, sum uint32, fenced fence) ([]run, error) {
 		switch {
 		case d <= fenced.seq || d <= last:
 		case ok:
-			return nil, damaged("operation %d of epoch %d was durable; the chain ends at %d%s", d, epoch, last, endOf(runs, epoch, last))
+			describe := olderStore // a later fence may have let the journal reuse the next file
+			if breaksInFile(runs, epoch, last) {
+				describe = damaged
+			}
+			return nil, describe("operation %d of epoch %d was durable; the chain ends at %d%s", d, epoch, last, endOf(runs, epoch, last))
 		case epoch >= fenced.epoch:
-			return nil, damaged("the start of epoch %d is missing; operation %d in it was durable", epoch, d)
+			return nil, olderStore("the start of epoch %d is missing; operation %d in it was durable", epoch, d)
 		}
 	}
 	return out, nil
+}
+
+// breaksInFile reports whether the file in which a chain stops has later records of the epoch, which only damage explains.
+func breaksInFile(runs []run, epoch uint64, last seq) bool {
+	return slices.ContainsFunc(runs, func(r run) bool { return r.epoch == epoch && r.last == last && r.durable[epoch] > last })
 }
 
 // endOf describes the file and offset at which a chain stops, for an error message.

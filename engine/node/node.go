@@ -106,7 +106,7 @@ func Start(ctx context.Context, cfg Config) (*Node, error) {
 			return nil, fmt.Errorf("%w; %w", err, refusal)
 		}
 		next[corrupt.store] = used + 1
-		repairs = append(repairs, repairEvent(cfg.Node, PartitionName(corrupt.store), corrupt.file, startRepairs[used]))
+		repairs = append(repairs, startRepairEvent(cfg.Node, PartitionName(corrupt.store), corrupt.file, used))
 	}
 }
 

@@ -118,6 +118,15 @@ func (n *Node) recordRepair(partition, summary string) func(*vfs.CorruptError) {
 	return func(file *vfs.CorruptError) { n.timeline.Record(repairEvent(n.cfg.Node, partition, file, summary)) }
 }
 
+// startRepairEvent returns the event of a repair that has preceded a start.
+func startRepairEvent(node, partition string, file *vfs.CorruptError, used repair.Method) api.TimelineEvent {
+	e := repairEvent(node, partition, file, startRepairs[used])
+	if errors.Is(file, vfs.ErrOlderStore) {
+		e.Summary = "the store was older than its journal, so the server set its data aside and joined again"
+	}
+	return e
+}
+
 // startRepairs describes the repairs that precede a start.
 var startRepairs = map[repair.Method]string{
 	repair.Refill: "was corrupt, and was repaired from other servers",

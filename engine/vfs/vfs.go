@@ -90,6 +90,10 @@ var ErrCorrupt = errors.New("corrupt file")
 // continues a sentence.
 var ErrChecksum = errors.New("fails its checksum")
 
+// ErrOlderStore is the cause of a CorruptError for a store that lacks the writes before those in its journal. It needs the same
+// repair as damage, but its files may all be intact, so the error's text does not call them corrupt.
+var ErrOlderStore = errors.New("the store is older than its journal")
+
 // A CorruptError reports that a file does not contain what was durably written to it: a checksum does not match, a
 // part of the file is missing, or the disk cannot read it (ReadError). It is not returned for an incomplete write that was
 // never acknowledged, for a format of a later version, or for a failed write.
@@ -103,7 +107,12 @@ func Corrupt(path, format string, args ...any) error {
 	return &CorruptError{Path: path, Err: fmt.Errorf(format, args...)}
 }
 
-func (e *CorruptError) Error() string { return fmt.Sprintf("%s is corrupt: %v", e.Path, e.Err) }
+func (e *CorruptError) Error() string {
+	if errors.Is(e.Err, ErrOlderStore) {
+		return fmt.Sprintf("%s: %v", e.Path, e.Err)
+	}
+	return fmt.Sprintf("%s is corrupt: %v", e.Path, e.Err)
+}
 
 // Unwrap returns ErrCorrupt and the cause.
 func (e *CorruptError) Unwrap() []error { return []error{ErrCorrupt, e.Err} }

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/defaults"
@@ -149,6 +150,8 @@ func cannotStart(err error) error {
 	case errors.Is(err, failover.ErrSideUnknown), errors.Is(err, failover.ErrSideMissing):
 		e.Next = "Follow the instructions in the message: acknowledged writes may exist only on the side disk. " +
 			"As a last resort, `holdfast snapshot salvage` saves what is intact."
+	case errors.Is(err, vfs.ErrOlderStore):
+		e.Next = "Keep this store, and follow the instructions in the message."
 	case errors.Is(err, node.ErrLogDamaged), errors.Is(err, failover.ErrDamaged), errors.Is(err, store.ErrCorrupt):
 		e.Next = "If the other servers have a leader, they have the data: set replace_store to this store in the cluster's configuration " +
 			"and apply, or run holdfast operator reset-server here. Otherwise keep this store, which may be the last copy, and start them. " +

@@ -46,6 +46,8 @@ const (
 // A rejoinRequest is the part of a hello that requests permission to set a corrupt log aside.
 type rejoinRequest struct {
 	Cause string `json:"cause"` // names the file
+	// Older means that the cause is vfs.ErrOlderStore, and names its own remedy. Releases before 0.6.0 ignore it.
+	Older bool `json:"older,omitempty"`
 }
 
 // A rejoinResponse is the leader's decision. Other servers and older versions send none.
@@ -65,7 +67,8 @@ type Rejoiner struct {
 // Ask returns nil if the server may set its log aside. It needs no running replica.
 func (j Rejoiner) Ask(ctx context.Context, cause *vfs.CorruptError) error {
 	text := cause.Error()
-	h := hello{Level: kv.LatestLevel(), Node: j.Node, ID: j.ID, State: quorum.Lost, Rejoin: &rejoinRequest{text[:min(len(text), maxCause)]}}
+	request := rejoinRequest{Cause: text[:min(len(text), maxCause)], Older: errors.Is(cause, vfs.ErrOlderStore)}
+	h := hello{Level: kv.LatestLevel(), Node: j.Node, ID: j.ID, State: quorum.Lost, Rejoin: &request}
 	if j.Lineage != nil {
 		h.State, h.Lineage = quorum.Bootstrapped, &lineage.Peer{Record: *j.Lineage}
 	}
@@ -172,7 +175,7 @@ func (a *autopilot) decideRejoin(leads *replica.LeaderInfo, h *hello, w *helloRe
 		w.Why = err.Error()
 	} else {
 		w.Decision.Granted = true
-		m.log.Warn("a server with a corrupt file may set its data aside and rejoin", "server", h.ID, "cause", h.Rejoin.Cause)
+		m.log.Warn("a server that cannot use its log may set its data aside and rejoin", "server", h.ID, "cause", h.Rejoin.Cause)
 	}
 }
 

@@ -62,6 +62,11 @@ func (m *Manager) CorruptServers() (found []api.Problem) {
 	}
 	for _, node := range slices.Sorted(maps.Keys(reports)) {
 		switch corrupt := reports[node].corrupt; {
+		case corrupt != nil && corrupt.Older:
+			found = append(found, api.Problem{
+				What: fmt.Sprintf("the store of node %s is older than its journal in partition %s", node, m.r.Name()), Why: corrupt.Cause,
+				Next: "Keep its store, and start all servers. It rejoins automatically once the others have a leader",
+			})
 		case corrupt != nil:
 			next := "It repairs itself from their copies, if " + kv.SettingAutoRepair + " is true. Its log says what it is waiting for"
 			if recovery != "" {

@@ -78,6 +78,7 @@ func Open(o Options) (*Partition, error) {
 	if err := p.survey(); err != nil {
 		return nil, errors.Join(err, p.Close())
 	}
+	p.unfit = cmp.Or(p.unfit, p.remains.checkCurrent())
 	return p, nil
 }
 

@@ -15,6 +15,8 @@ import (
 // ErrNoCopy means that a repair needs an entry that no responding server can supply. Another server may still have it.
 var ErrNoCopy = errors.New("no server that responded has a matching, intact copy")
 
+var errOutdatedVote = errors.New("its data disk lacks writes that it once had, so its vote may be outdated")
+
 // remains is what a damaged server can prove about itself.
 type remains struct {
 	inventory        // includes the entries in the journal
@@ -33,6 +35,20 @@ func (r *remains) base() uint64 {
 		return 0
 	}
 	return r.Snapshots[0].Index
+}
+
+// checkCurrent returns an error if the data disk lacks writes that it once had, as after a restore from a snapshot. Its vote may
+// then be outdated too, so a server that kept its ID could vote twice in a term.
+func (r *remains) checkCurrent() error {
+	gap := r.last != 0 && r.journalFirst > r.last+1
+	laterTerm := slices.ContainsFunc(r.Runs, func(c run) bool { // a replay that found no gap has added it
+		journaled := r.journalFirst != 0 && c.First >= r.journalFirst
+		return !journaled && c.Term > r.term
+	})
+	if gap || laterTerm {
+		return errOutdatedVote
+	}
+	return nil
 }
 
 // local is the source of what the damaged server has itself. Any other source is an index into the list of peers.

@@ -237,3 +237,25 @@ func FuzzInventory(f *testing.F) {
 		}
 	})
 }
+
+func TestOutdatedVote(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		term, last, journalFirst uint64
+		want                     error
+	}{
+		"no journal":                       {2, 4, 0, nil},
+		"the journal continues the log":    {2, 4, 5, nil},
+		"the journal has the next term":    {1, 2, 3, nil},
+		"the journal follows an empty log": {2, 0, 3, nil},
+		"the journal leaves a gap":         {2, 4, 6, errOutdatedVote},
+		"the log has a later term":         {1, 4, 0, errOutdatedVote},
+	} {
+		own := (&model{terms: []uint64{1, 1, 2, 2}}).remains(t, c.term)
+		own.last = c.last
+		own.journalFirst = c.journalFirst
+		if err := own.checkCurrent(); !errors.Is(err, c.want) {
+			t.Errorf("%s: got %v, want %v", name, err, c.want)
+		}
+	}
+}

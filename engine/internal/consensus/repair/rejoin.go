@@ -58,6 +58,10 @@ func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 	if errors.Is(err, membership.ErrNoMajority) && !autoRepair(o.Settings) {
 		err = membership.ErrRepairDisabled
 	}
+	leaderless := errors.Is(err, membership.ErrNoMajority) || errors.Is(err, membership.ErrNoOtherServer)
+	if leaderless && errors.Is(cause, vfs.ErrOlderStore) { // the cause names the consent
+		return fmt.Errorf("%w. Keep this store", err)
+	}
 	if err != nil {
 		return fmt.Errorf("%w. %s", err, nextStep(err, l.StorePath))
 	}
@@ -81,8 +85,8 @@ func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 	stats := newStats(l.Partition)
 	stats.found.Add(1) // a start that fails has no registry of findings
 	stats.repairs.Add(1)
-	o.Logger.Warn("set the partition's data aside because of a corrupt file: this server rejoins the cluster under a new ID",
-		"partition", l.Partition, "file", cause.Path, "error", cause.Err, "kept_in", to)
+	o.Logger.Warn("set the partition's data aside: this server rejoins the cluster under a new ID",
+		"partition", l.Partition, "cause", cause, "kept_in", to)
 	return nil
 }
 

@@ -159,9 +159,9 @@ func (p *Repairer) Problems() (found []api.Problem) {
 	for _, disk := range p.sources() {
 		found = append(found, api.Problem{
 			Kind: string(health.CorruptionKept),
-			What: fmt.Sprintf("this server has repaired corrupt files of partition %s on %s", p.r.Name(), disk),
+			What: fmt.Sprintf("this server has replaced damaged or outdated files of partition %s on %s", p.r.Name(), disk),
 			Why:  "they are kept in " + filepath.Dir(s.Evidence[0]) + " while the disk has space",
-			Next: "Check the disk for errors, and then delete that directory",
+			Next: "Check the disk for errors, unless it was restored from a snapshot. Then delete that directory",
 		})
 	}
 	return found

@@ -59,7 +59,7 @@ func (s Stopped) Repair(ctx context.Context, i int, cause *vfs.CorruptError, fir
 	if !errors.Is(err, membership.ErrNoMajority) {
 		return method, err
 	}
-	s.Logger.Warn("waiting for other servers to repair a corrupt file", "partition", store.PartitionName(i), "file", cause.Path, "why", err)
+	s.Logger.Warn("waiting for other servers to repair the partition", "partition", store.PartitionName(i), "cause", cause, "why", err)
 	for other := range s.Partitions { // another server may be waiting for one of these
 		if other == i {
 			continue
@@ -166,12 +166,12 @@ func (a *attempts) try(ctx context.Context) (Method, error) {
 	err := server.SetAside(ctx, a.cause)
 	switch {
 	case err == nil:
-		a.Logger.Info("the corrupt file could not be repaired from other servers", "partition", log.Partition, "why", notRefilled)
+		a.Logger.Info("the partition could not be repaired from other servers", "partition", log.Partition, "why", notRefilled)
 		a.consumeAllowance()
 		return Rejoin, nil
 	case errors.Is(err, damage.ErrNoSpace) && errors.Is(notRefilled, refill.ErrNoCopy) && len(a.Servers) > 1:
 		err = fmt.Errorf("%w, or do not respond; %w", membership.ErrNoMajority, err) // a refill may need less space
-	case errors.Is(notRefilled, refill.ErrDisabled), errors.Is(notRefilled, damage.ErrRecurring):
+	case errors.Is(notRefilled, refill.ErrDisabled), errors.Is(notRefilled, damage.ErrRecurring), errors.Is(a.cause, vfs.ErrOlderStore):
 		return Rejoin, err // it has the same reason
 	}
 	return Rejoin, fmt.Errorf("this server cannot restore the file from others: %v; %w", notRefilled, err) //nolint:errorlint // only the refusal classifies the error
@@ -181,6 +181,8 @@ func (a *attempts) refill(ctx context.Context) error {
 	switch {
 	case a.first > Refill:
 		return errors.New("the start failed again after such a repair")
+	case errors.Is(a.cause, vfs.ErrOlderStore):
+		return vfs.ErrOlderStore // it may have forgotten a vote, so it must not keep its ID
 	case a.unreadable != nil:
 		return a.unreadable
 	}
