@@ -98,7 +98,7 @@ func TestStart(t *testing.T) {
 			over: true, wrong: func(t *testing.T, m *machine) {
 				overwrite(t, m.mem, journalPath(journalDir, 1), journalStart, make([]byte, 16))
 			},
-			err: ErrDamaged, says: []string{"was durable", "Restore the side disk"},
+			err: ErrDamaged, says: []string{"was durable", "one of the disks has lost writes", "accept-journal-loss"},
 		},
 		"the fence is gone, and a side armed": {
 			over: true, wrong: func(t *testing.T, m *machine) { removeFile(t, m.mem, dataDir+"/"+fenceName) },

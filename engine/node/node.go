@@ -69,7 +69,8 @@ type Node struct {
 	serversMu   sync.Mutex // held while the list of servers changes
 	saved       []Server   // the content of ServersFile; for loadServers, and then for updateServers
 
-	former []Server // those in ServersFile at the start
+	former  []Server // those in ServersFile at the start
+	claimed bool     // likewise, its Claimed
 
 	leaving atomic.Bool // Leave was called
 	up      atomic.Bool // Start has succeeded
@@ -91,6 +92,10 @@ type Node struct {
 func Start(ctx context.Context, cfg Config) (*Node, error) {
 	cfg.setDefaults()
 	if err := cfg.validate(); err != nil {
+		return nil, err
+	}
+	cfg, err := followClaim(cfg)
+	if err != nil {
 		return nil, err
 	}
 	next := make([]repair.Method, len(cfg.Stores)) // each method is used once per store
@@ -345,8 +350,8 @@ func (n *Node) shutdown(ctx context.Context) error {
 }
 
 // ErrRebuilt is returned by Wait of a client node if no server of its cluster responds, and its configured addresses lead to a new
-// cluster. The node joins that one when it is started again.
-var ErrRebuilt = clientnode.ErrRebuilt
+// cluster. A server returns it if it has abandoned a second cluster. The node joins the other cluster when it is started again.
+var ErrRebuilt = frontend.ErrOtherCluster
 
 // StartClient starts a client node. It uses the node's identity, its addresses, Gossip and Security from cfg, and ignores
 // stores, servers and logs. Gossip must name a server, or set AwaitJoin. Cluster and ClusterID may be empty: any server reports

@@ -25,6 +25,9 @@ func (n *Node) SetServers(servers []Server) error {
 	if !slices.ContainsFunc(servers, func(s Server) bool { return s.Name == n.cfg.Node }) {
 		return fmt.Errorf("%w: node %q is not among the servers %v", ErrConfig, n.cfg.Node, servers)
 	}
+	if n.claimed && len(servers) == 1 { // it discovers the others
+		return nil
+	}
 	n.serversMu.Lock()
 	defer n.serversMu.Unlock()
 	n.setServersLocked(servers)
@@ -56,6 +59,7 @@ func (n *Node) loadServers() error {
 	}
 	known, err := SavedServers(n.cfg.Stores[0].Path)
 	n.saved, n.former = known.Servers, known.Servers
+	n.claimed = known.Claimed
 	return err
 }
 
@@ -172,7 +176,7 @@ func (n *Node) updateServers(time.Time) {
 	})
 	found := bootstrap.Update(remaining, config, members, n.cfg.Node)
 	if !bootstrap.SameServers(found, n.saved) { // durable before it is used
-		if err := SaveServers(n.cfg.Stores[0].Path, KnownServers{Servers: found}); err != nil {
+		if err := SaveServers(n.cfg.Stores[0].Path, KnownServers{Servers: found, Claimed: n.claimed}); err != nil {
 			n.log.Warn("could not save the list of servers, so it is unchanged", "error", err)
 			return
 		}

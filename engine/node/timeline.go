@@ -86,6 +86,8 @@ func (n *Node) observe(now time.Time, report *api.NodeStores) {
 // recordExit records why the node stops. failure is nil for a shutdown.
 func (n *Node) recordExit(failure error) {
 	switch {
+	case errors.Is(failure, ErrRebuilt):
+		n.timeline.Exit("the server abandoned a second cluster", failure.Error())
 	case failure != nil:
 		n.timeline.Exit("the server exited after a failure", failure.Error())
 	case n.leaving.Load():

@@ -190,7 +190,7 @@ type process struct {
 	memory     memlimit.Limit
 	signals    chan os.Signal
 	unlocked   []api.Problem
-	// tokens has the agent tokens of a client node that restarts to follow a rebuilt cluster. Some exist only in memory.
+	// tokens has the agent tokens of a node that restarts to join another cluster. Some exist only in memory.
 	tokens *httpapi.ACLConfig
 	// reloaded is the last valid configuration that was reloaded since the engine started, if any.
 	reloaded *config.Config

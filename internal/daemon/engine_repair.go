@@ -89,7 +89,11 @@ func restartForRepairs(ctx context.Context, signals <-chan os.Signal, log hclog.
 		if !ok {
 			return err
 		}
-		log.Error("the engine does not serve, and will start again", "in", delay, "error", cause.error)
+		if errors.Is(cause.error, node.ErrRebuilt) {
+			log.Warn(cause.Error())
+		} else {
+			log.Error("the engine does not serve, and will start again", "in", delay, "error", cause.error)
+		}
 		waiting()
 		select {
 		case <-time.After(delay):

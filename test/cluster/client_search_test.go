@@ -138,17 +138,7 @@ func TestClientFollowsARebuiltCluster(t *testing.T) {
 			return nil
 		})
 		c.rebuild(c.Names()...)
-		Eventually(t, "the client node to stop", func() error {
-			select {
-			case <-client.Done():
-				return nil
-			default:
-				return errors.New("it runs")
-			}
-		})
-		if err := client.Wait(); !errors.Is(err, node.ErrRebuilt) {
-			t.Fatal(err)
-		}
+		c.awaitRestart(client)
 		known, err := os.ReadFile(filepath.Join(client.dir, "known-cluster.json"))
 		if id := c.Node("b").Stores().ClusterID; err != nil || !strings.Contains(string(known), id) {
 			t.Errorf("the next start would wait for the former cluster again, not for %s: %s (%v)", id, known, err)

@@ -10,6 +10,7 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"slices"
+	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
@@ -21,13 +22,14 @@ import (
 // therefore calls back, and only a leader that has it as a member at this address can claim it. With TLS, the handshake
 // demands a server's certificate. With a gossip key, the leader also signs the claim.
 
-// maxClaimants limits the addresses that one FindClaim calls back.
+// maxClaimants limits the callers that are remembered between two calls of FindClaim.
 const maxClaimants = 16
 
 // A Claim is the statement of another cluster's leader that this server is one of its members.
 type Claim struct {
 	ClusterID string
 	Leader    contract.Server
+	Servers   []contract.Server // including this one
 }
 
 // Claims is what a Locator needs to make and to verify claims. Its functions must not block.
@@ -68,38 +70,53 @@ func (l *Locator) handleForeign(asked, self *announcement) {
 	}
 }
 
-// proof binds a claim to its challenge, and to both servers.
+// proof binds a claim to its challenge, to both servers, and to the list of those that the claimed one will contact.
 func proof(key []byte, asked, leader *announcement) []byte {
 	mac := hmac.New(sha256.New, key)
 	fields := []string{asked.Challenge, asked.ClusterID, asked.Name, asked.Address, leader.ClusterID, leader.Name, leader.Address}
-	_, _ = fmt.Fprintf(mac, "holdfast claim %q %v %v", fields, asked.Lineage, leader.Lineage) // it never fails
+	_, _ = fmt.Fprintf(mac, "holdfast claim %q %q %v %v", fields, endpoints(leader.Servers), asked.Lineage, leader.Lineage) // it never fails
 	return mac.Sum(nil)
 }
 
-// FindClaim calls back the servers of other clusters that have looked for this one since the last call, and returns the first
-// valid claim.
+// FindClaim calls back the servers of other clusters that have looked for this one since the last call, concurrently, and
+// returns the first valid claim.
 func (l *Locator) FindClaim(ctx context.Context) (Claim, bool) {
 	l.mu.Lock()
 	claimants := l.mu.claimants
 	l.mu.claimants = nil
 	l.mu.Unlock()
-	if s, ok := l.mux.TakeStranger(); ok {
-		claimants = append(claimants, s)
-	}
+	claimants = append(claimants, l.mux.TakeStrangers()...)
+
+	var calls sync.WaitGroup
+	defer calls.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	results := make(chan *Claim, len(claimants)) // one per call; never closed
 	for _, s := range claimants {
-		self := l.announce()
-		self.Challenge = rand.Text()
-		self.Lineage = new(l.claims.Lineage())
-		var a announcement
-		if err := l.mux.Exchange(ctx, peernet.Peer{Addr: s.Address}, discoveryRoute, self, &a); err != nil {
-			l.cfg.Logger.Debug("a server of another cluster does not respond", "address", s.Address, "error", err)
-			continue
-		}
-		if a.claims(&self, l.claims.Keys()) {
-			return Claim{ClusterID: a.ClusterID, Leader: contract.Server{Name: a.Name, Address: a.Address}}, true
+		calls.Go(func() { results <- l.challenge(ctx, s.Address) })
+	}
+	for range claimants {
+		if claim := <-results; claim != nil {
+			return *claim, true
 		}
 	}
 	return Claim{}, false
+}
+
+// challenge returns the claim of the server at an address, or nil unless it makes a valid one.
+func (l *Locator) challenge(ctx context.Context, address string) *Claim {
+	self := l.announce()
+	self.Challenge = rand.Text()
+	self.Lineage = new(l.claims.Lineage())
+	var a announcement
+	if err := l.mux.Exchange(ctx, peernet.Peer{Addr: address}, discoveryRoute, self, &a); err != nil {
+		l.cfg.Logger.Debug("a server of another cluster does not respond", "address", address, "error", err)
+		return nil
+	}
+	if !a.claims(&self, l.claims.Keys()) {
+		return nil
+	}
+	return &Claim{ClusterID: a.ClusterID, Leader: contract.Server{Name: a.Name, Address: a.Address}, Servers: a.Servers}
 }
 
 // claims reports whether a response is a valid claim on the server that has asked, and has the given gossip keys.

@@ -4,11 +4,18 @@
 package bootstrap
 
 import (
+	"errors"
+	"io"
+	"net"
+	"os"
 	"testing"
+	"time"
 
+	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
@@ -69,9 +76,51 @@ func TestClaim(t *testing.T) {
 			caller, b := tc.caller.listen(t, "b")
 			askAll(t.Context(), caller.mux, caller.announce(), []peernet.Peer{{Addr: a.Address}})
 			claim, ok := sought.FindClaim(t.Context())
-			if ok != tc.want || ok && claim != (Claim{ClusterID: "old", Leader: b}) {
+			if ok != tc.want || ok && !cmp.Equal(claim, Claim{ClusterID: "old", Leader: b, Servers: tc.caller.servers}) {
 				t.Errorf("got %+v, %t", claim, ok)
 			}
 		})
+	}
+}
+
+// It fails if the proof does not cover the servers that the claimed one will contact.
+func TestClaimSignsItsServers(t *testing.T) {
+	key := []byte("key")
+	self := contract.Server{Name: "a", Address: "10.0.0.1:8300"}
+	asked := announcement{Founder: quorum.Founder{Name: self.Name, Address: self.Address}, ClusterID: "new", Challenge: "1"}
+	leader := announcement{ClusterID: "old", Claims: true, Servers: []contract.Server{self}}
+	leader.Proofs = [][]byte{proof(key, &asked, &leader)}
+	if !leader.claims(&asked, [][]byte{key}) {
+		t.Fatal("the claim is refused")
+	}
+	leader.Servers = append(leader.Servers, contract.Server{Name: "x", Address: "10.0.0.9:8300"})
+	if leader.claims(&asked, [][]byte{key}) {
+		t.Error("a changed list is accepted")
+	}
+}
+
+// The leader responds only once the earlier caller has a connection, on which it stays silent until the search has ended. With
+// sequential calls, that connection times out first, which fails the test.
+func TestSilentCallerDelaysNoClaim(t *testing.T) {
+	silent, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = silent.Close() }()
+	sought, a := (&claimSide{cluster: "c", id: "new", leads: true}).listen(t, "a")
+	leader, b := (&claimSide{cluster: "c", id: "old", servers: []contract.Server{a}}).listen(t, "b")
+	leader.claims.Leads = func(string) bool {
+		conn, err := silent.Accept()
+		if err != nil {
+			return false
+		}
+		t.Cleanup(func() { _ = conn.Close() })
+		_ = conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
+		_, err = io.ReadAll(conn)
+		return errors.Is(err, os.ErrDeadlineExceeded) // the call is still open
+	}
+	sought.mu.claimants = []contract.Server{{Name: "x", Address: silent.Addr().String()}, b}
+	if _, ok := sought.FindClaim(t.Context()); !ok {
+		t.Error("the leader was called only after the silent caller")
 	}
 }

@@ -29,6 +29,9 @@ type KnownServers struct {
 	Servers []contract.Server `json:"servers"`
 	// Joins means that the server is not a founder of the cluster, and never bootstraps a log.
 	Joins bool `json:"joins,omitempty"`
+	// Claimed means that the server has abandoned a second cluster for this one. It then discovers its servers, even if its
+	// configuration lists only itself.
+	Claimed bool `json:"claimed,omitempty"`
 }
 
 // SaveServers writes the ServersFile of a store.

@@ -278,6 +278,12 @@ type Claim struct {
 	ClusterID string `json:"cluster_id"`
 	Leader    string `json:"leader"`
 	Address   string `json:"address"`
+	// Servers are the addresses of that cluster's servers, by name.
+	Servers map[string]string `json:"servers,omitempty"`
+	// Obstacle is why the server does not rejoin that cluster automatically.
+	Obstacle string `json:"obstacle,omitempty"`
+	// Rejoin means that no client has written to any partition, so the next start sets their logs aside and joins that cluster.
+	Rejoin bool `json:"rejoin,omitempty"`
 }
 
 // Quarantine returns the quarantine of the server that is claimed.

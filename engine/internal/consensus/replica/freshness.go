@@ -27,9 +27,6 @@ const (
 	shortWait = time.Second
 )
 
-// QuarantineReason is the partition's error in the status and in responses.
-const QuarantineReason = "quarantined: its data differs from the majority of the servers"
-
 // freshness is what a partition knows about the age of its state. After a restart the state machine holds the last
 // snapshot, or nothing, until a leader reports which log entries are committed.
 type freshness struct {
@@ -233,8 +230,8 @@ func (r *Replica) readable(ctx context.Context) error {
 // inService returns nil unless the partition's state must not be used for any request, in which case the error wraps
 // contract.ErrNotReady. Every request for data calls it, so it must not block.
 func (r *Replica) inService() error {
-	if r.quarantined.Load() {
-		return fmt.Errorf("%w: partition %q is %s: use another node", contract.ErrNotReady, r.name, QuarantineReason)
+	if reason := r.quarantined.Load(); reason != nil {
+		return fmt.Errorf("%w: partition %q is %s: use another node", contract.ErrNotReady, r.name, *reason)
 	}
 	if r.failure.Load() != nil {
 		return fmt.Errorf("%w: partition %q has failed: use another node", contract.ErrNotReady, r.name)

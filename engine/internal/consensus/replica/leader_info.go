@@ -85,7 +85,7 @@ func (r *Replica) refreshLeader() {
 	defer r.leaderInfo.mu.Unlock()
 	old := r.leaderInfo.Load()
 	state := r.raft.State()
-	quarantined := r.quarantined.Load()
+	quarantined := r.quarantined.Load() != nil
 	if quarantined {
 		state = raft.Shutdown
 	}

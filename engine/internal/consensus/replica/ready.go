@@ -54,7 +54,7 @@ func (r *Replica) cannotWrite(v *LeaderInfo) error {
 // serving returns nil if the replica may serve a request for data. Requests other than stale reads go to the
 // leader, so they do not need the local state.
 func (r *Replica) serving(ctx context.Context, c contract.Consistency) error {
-	if acls := r.opts.Default; acls != nil && acls.quarantined.Load() {
+	if acls := r.opts.Default; acls != nil && acls.quarantined.Load() != nil {
 		return acls.inService() // this node would not learn that ACLs were enabled
 	}
 	if c == contract.Stale {

@@ -101,8 +101,8 @@ type Replica struct {
 	operations   chan struct{} // has an element for each unfinished operation of WaitFor; never closed
 
 	fresh       freshness
-	settings    atomic.Uint64 // the index of the settings that were last published
-	quarantined atomic.Bool
+	settings    atomic.Uint64          // the index of the settings that were last published
+	quarantined atomic.Pointer[string] // the reason
 	failure     atomic.Pointer[error]
 
 	leaderInfo leaderTracker

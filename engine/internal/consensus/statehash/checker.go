@@ -149,7 +149,7 @@ func (c *Checker) update(fn func(*divergence.Monitor)) {
 func (c *Checker) impose(q *divergence.Quarantine) {
 	q.SupportedLevel = kv.LatestLevel()
 	if c.quarantined.CompareAndSwap(nil, q) {
-		c.r.Quarantine()
+		c.r.Quarantine(reasonOf(q))
 		c.r.Spawn(func() { c.quarantine(q) })
 	}
 }

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/divergence"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -61,11 +62,7 @@ func (c *Checker) quarantine(q *divergence.Quarantine) {
 	stopped := r.Halt()
 	c.logQuarantine(q)
 	c.exchangeNow()
-	data, err := json.MarshalIndent(q, "", "  ")
-	if err == nil {
-		err = vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(r.Log().Dir, quarantineFile), append(data, '\n'))
-	}
-	if err != nil {
+	if err := c.record(q); err != nil {
 		c.log.Error("failed to record the quarantine: after a restart this server would serve until it is compared again", "error", err)
 	}
 	_ = stopped.Error() // always nil
@@ -78,6 +75,23 @@ func (c *Checker) quarantine(q *divergence.Quarantine) {
 	if err := c.saveState(); err != nil {
 		c.log.Warn("failed to save the diverged state for inspection", "error", err)
 	}
+}
+
+// record durably writes the quarantineFile.
+func (c *Checker) record(q *divergence.Quarantine) error {
+	data, err := json.MarshalIndent(q, "", "  ")
+	if err != nil {
+		return err
+	}
+	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(c.r.Log().Dir, quarantineFile), append(data, '\n'))
+}
+
+// reasonOf returns the partition's error in the status and in responses.
+func reasonOf(q *divergence.Quarantine) string {
+	if q != nil && q.Claim != nil {
+		return contract.SecondClusterReason
+	}
+	return "quarantined: its data differs from the majority of the servers"
 }
 
 // saveState writes the state in the format of `holdfast snapshot save`.
@@ -119,7 +133,7 @@ func (c *Checker) LoadQuarantine(id string) (bool, error) {
 	}
 	c.Identify(id)
 	c.quarantined.Store(q)
-	c.r.Quarantine()
+	c.r.Quarantine(reasonOf(q))
 	c.logQuarantine(q)
 	return true, nil
 }

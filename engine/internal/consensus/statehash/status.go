@@ -12,7 +12,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/divergence"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
@@ -53,7 +52,7 @@ func (c *Checker) status() *api.StateHash {
 // Annotate adds the result of the comparison to the partition's status.
 func (c *Checker) Annotate(s api.Partition) api.Partition {
 	if s.StateHash = c.status(); s.Quarantined() {
-		s.State, s.Waiting, s.Error = raft.Shutdown.String(), "", replica.QuarantineReason
+		s.State, s.Waiting, s.Error = raft.Shutdown.String(), "", reasonOf(c.quarantined.Load())
 	}
 	return s
 }

@@ -58,6 +58,25 @@ func (a *Resolver) initialTokenMissing() bool {
 	return !created
 }
 
+// OnlyConfigured reports whether a state has no setting and no ACL object besides those that this server's acl block creates.
+func (a *Resolver) OnlyConfigured(state kv.Catalog) bool {
+	config := &a.opts.Config
+	configured := config.Settings()
+	for name, value := range state.Settings().Set {
+		if want, ok := configured[name]; !ok || value != want {
+			return false
+		}
+	}
+	hash := acl.HashSecret(config.InitialManagementToken)
+	for o := range state.AllObjects(kv.ACL, "") {
+		initial := o.Name == initialPrefix+hash || o.Name == acl.BootstrapName || o.Alias == hash
+		if !initial || config.InitialManagementToken == "" || o.ModifyIndex != o.CreateIndex {
+			return false
+		}
+	}
+	return true
+}
+
 // replicateConfig keeps the cluster at least as strict as the configuration.
 func (a *Resolver) replicateConfig(ctx context.Context) {
 	if !a.opts.Config.Enabled {

@@ -91,8 +91,8 @@ type Mux struct {
 		servers   []contract.Server
 		addresses map[budget.Client]bool // of the servers; replaced, and never changed
 		callers   map[budget.Client]caller
-		paths     map[Peer]*path  // to the other servers, by name and address; nil before WatchPaths
-		stranger  contract.Server // see TakeStranger
+		paths     map[Peer]*path    // to the other servers, by name and address; nil before WatchPaths
+		strangers []contract.Server // see TakeStrangers
 		serving   bool
 		paused    chan struct{} // set by Pause, and closed and cleared by Serve
 		closed    bool
@@ -394,6 +394,9 @@ func (m *Mux) authenticate(conn net.Conn, p *preamble) error {
 	case !server && (!p.kind.forClientNodes() || listed && name == ""): // a shared certificate cannot use a server's name
 		return fmt.Errorf("%w: node %q: %w", ErrImpostor, p.from, errClientNode)
 	case !listed && !p.kind.open() && (p.kind != KindHello || !m.unlistedHellos.Load()):
+		m.mu.Lock()
+		m.noteStrangerLocked(p)
+		m.mu.Unlock()
 		return fmt.Errorf("%w: node %q is not in the list of servers of node %q", ErrImpostor, p.from, m.node)
 	}
 	if err := m.revoker.admitNode(conn, p.from); err != nil { // the refused node logs this text
@@ -409,6 +412,7 @@ func (m *Mux) admit(p *preamble) (func(net.Conn, string), error) {
 		return nil, errPaused
 	}
 	if m.foreignLocked(p) {
+		m.noteStrangerLocked(p)
 		return nil, fmt.Errorf("node %s belongs to the cluster with id %q, but the caller %q belongs to %q", m.node, m.mu.clusterID, p.from, p.clusterID)
 	}
 	h, ok := m.mu.routes[Route{p.kind, p.partition}]
@@ -436,18 +440,27 @@ func (m *Mux) admit(p *preamble) (func(net.Conn, string), error) {
 	}, err
 }
 
+// maxStrangers limits the callers that are remembered between two calls of TakeStrangers.
+const maxStrangers = 16
+
 func (m *Mux) noteStrangerLocked(p *preamble) {
-	if p.process != nil {
-		m.mu.stranger = contract.Server{Name: p.from, Address: p.process.Address}
+	if p.process == nil {
+		return
+	}
+	s := contract.Server{Name: p.from, Address: p.process.Address}
+	if len(m.mu.strangers) < maxStrangers && !slices.Contains(m.mu.strangers, s) {
+		m.mu.strangers = append(m.mu.strangers, s)
 	}
 }
 
-// TakeStranger returns the last server since the previous call that has this cluster's ID, but expected another log here.
-func (m *Mux) TakeStranger() (s contract.Server, ok bool) {
+// TakeStrangers returns the servers that were refused since the previous call because they expected another cluster, another
+// log or another list of servers here. With TLS, each had a server's certificate.
+func (m *Mux) TakeStrangers() []contract.Server {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	s, m.mu.stranger = m.mu.stranger, contract.Server{}
-	return s, s.Address != ""
+	strangers := m.mu.strangers
+	m.mu.strangers = nil
+	return strangers
 }
 
 // foreignLocked reports whether a caller belongs to another cluster. A server that has none yet may be invited by any.

@@ -18,6 +18,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
@@ -26,11 +27,14 @@ import (
 
 // A node looks for its servers at the configured and the remembered addresses together, at its start and whenever it has lost
 // them. It stays with its cluster while any server of that cluster responds. Otherwise it follows the cluster at a configured
-// address, as after all servers were rebuilt from a backup. That cannot be undone, so a short outage is not enough.
+// address, as after all servers were rebuilt from a backup. That cannot be undone, so a short outage is not enough. A running node
+// restarts for it, because its views, tokens and gossip all belong to the former cluster.
 
-// ErrRebuilt stops a running node whose cluster was replaced by another. Its views, tokens and gossip all belong to the former
-// cluster, so the caller should start it again, and it then joins the new one.
-var ErrRebuilt = errors.New("the servers belong to a new cluster")
+// errSecondCluster is the response of a server that has stopped serving a second cluster. That cluster will not return.
+var errSecondCluster = errors.New(contract.SecondClusterReason)
+
+// abandoned stands for the cluster of such a server. It is not an ID.
+const abandoned = "abandoned"
 
 const (
 	// seedPatience is how long a seed has to respond before the next one is tried too, so that dead machines do not delay a start.
@@ -139,7 +143,7 @@ func isForeign(err error) bool {
 	return errors.Is(err, peernet.ErrOtherNode) || errors.Is(err, peernet.ErrRejected)
 }
 
-// watchForRebuild stops the node with ErrRebuilt once another cluster has replaced its own. It searches only after a refusal, so
+// watchForRebuild stops the node for a restart once another cluster has replaced its own. It searches only after a refusal, so
 // that an outage causes no further connections.
 func (c *Client) watchForRebuild() {
 	for pauses := (retry.Backoff{Min: seedPatience, Max: maxSearchPause}); retry.Sleep(c.ctx, pauses.Next()); {
@@ -148,16 +152,15 @@ func (c *Client) watchForRebuild() {
 		case <-c.ctx.Done():
 			return
 		}
-		absent := c.servers.Absent()
-		if absent == 0 {
+		if c.servers.Ready() {
 			continue
 		}
 		lookup, cancel := context.WithTimeout(c.ctx, searchTimeout)
 		configured := c.configured(lookup)
 		cancel()
-		if id, found := c.otherCluster(configured, c.withKnownServers(nil), absent); found && c.servers.Absent() > 0 {
+		if id, found := c.otherCluster(configured, c.withKnownServers(nil), c.servers.Absent()); found && !c.servers.Ready() {
 			c.rememberSuccessor(id, configured)
-			c.front.Fail(fmt.Errorf("%w, with the ID %s, and no server of the former one responds", ErrRebuilt, id))
+			c.front.RestartInOtherCluster(id, "no server of the former one responds")
 			return
 		}
 	}
@@ -175,7 +178,11 @@ func (c *Client) otherCluster(configured, known []string, absent time.Duration) 
 	probes.SetLimit(maxProbes)
 	for i, address := range addresses {
 		probes.Go(func() error {
-			ids[i], _ = c.anyClusterAt(address) // the node's ordinary requests report why it cannot be used
+			id, err := c.anyClusterAt(address) // the node's ordinary requests report why it cannot be used
+			if errors.Is(err, errSecondCluster) {
+				id = abandoned
+			}
+			ids[i] = id
 			return nil
 		})
 	}
@@ -202,7 +209,7 @@ func successor(own string, clusters map[string]string, configured, known []strin
 		return ""
 	}
 	for _, address := range configured {
-		if id := clusters[address]; id != "" {
+		if id := clusters[address]; id != "" && id != abandoned {
 			return id
 		}
 	}
@@ -260,8 +267,15 @@ func (c *Client) clusterAt(via http.RoundTripper, address string) (string, error
 		return "", fmt.Errorf("%s: %w", address, err)
 	case c.cfg.ClusterID != "" && s.ClusterID != c.cfg.ClusterID, c.cfg.Cluster != "" && s.Cluster != c.cfg.Cluster:
 		return "", fmt.Errorf("%s belongs to the cluster %q with id %s, but this node belongs to %q: one of them is configured with another cluster's address", address, s.Cluster, s.ClusterID, c.cfg.Cluster)
+	case slices.ContainsFunc(s.Stores, hasYielded):
+		return "", fmt.Errorf("%s is %w", address, errSecondCluster)
 	}
 	return s.ClusterID, nil
+}
+
+// hasYielded reports whether a store belongs to a second cluster that its server has stopped serving.
+func hasYielded(s api.Store) bool {
+	return slices.ContainsFunc(s.Partitions, func(p api.Partition) bool { return p.Error == contract.SecondClusterReason })
 }
 
 // query decodes one server's response to a request of the node itself.

@@ -44,6 +44,9 @@ import (
 // ErrFailed wraps the background failure that stopped a node.
 var ErrFailed = errors.New("the engine failed")
 
+// ErrOtherCluster stops a node that has not failed, but must start again to join another cluster.
+var ErrOtherCluster = errors.New("this node restarts to join another cluster")
+
 // Options configure a Frontend. Addresses are host:port.
 type Options struct {
 	Node, NodeID, ClusterID, Version, Datacenter string
@@ -304,6 +307,13 @@ func (f *Frontend) Stop(shutdown func() error) error {
 func (f *Frontend) Fail(err error) {
 	if f.failure.CompareAndSwap(nil, new(fmt.Errorf("%w: %w", ErrFailed, err))) {
 		f.log.Error("the engine is exiting after a fatal error", "error", err)
+		f.finished.Do(func() { close(f.done) })
+	}
+}
+
+// RestartInOtherCluster closes Done with an ErrOtherCluster, unless the node has failed.
+func (f *Frontend) RestartInOtherCluster(id, why string) {
+	if f.failure.CompareAndSwap(nil, new(fmt.Errorf("%w, with the ID %s: %s", ErrOtherCluster, id, why))) {
 		f.finished.Do(func() { close(f.done) })
 	}
 }
