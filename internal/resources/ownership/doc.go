@@ -1,0 +1,17 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package ownership decides whether the resources of one plan agree on who manages each key and ACL object. It does no I/O.
+//
+// Terraform plans each resource on its own, in any order, and applies the plan in a new process. A creation receives nothing
+// from its plan, and is not ordered against the destruction of an unrelated resource. It cannot wait for one either, because
+// it may occupy the slot that the destruction needs. An object therefore changes its owner in three steps:
+//
+//   - The plan refuses every change whose result would depend on the order. Each resource enters its Intent into the Ledger,
+//     and whichever of two conflicting resources is planned second gets the Conflict.
+//   - A creation adopts an existing object that equals its configuration. Its plan warns about that.
+//   - A destruction leaves an object that another resource has taken during the apply (env.Adoptions).
+//
+// Each provider configuration has its own process, so a Ledger sees neither aliases nor other states. Package keys therefore
+// also marks an adoption in the cluster. Owners are not stored there, because a token that may write one key may write no other.
+package ownership
