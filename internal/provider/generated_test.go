@@ -72,6 +72,7 @@ func TestImportedKey(t *testing.T) {
 func (v *values) make(name string, kind tftypes.Type, config tftypes.Value) *tfprotov6.ApplyResourceChangeResponse {
 	v.t.Helper()
 	none := tftypes.NewValue(kind, nil)
+	v.beginPlan(name)
 	resp, err := v.server.PlanResourceChange(v.t.Context(), &tfprotov6.PlanResourceChangeRequest{TypeName: name, Config: dynamic(v.t, kind, config),
 		PriorState: dynamic(v.t, kind, none), ProposedNewState: dynamic(v.t, kind, config)})
 	if err != nil || refusals(resp.Diagnostics) != "" {
@@ -124,6 +125,7 @@ func (v *values) propose(name string, kind tftypes.Type, state, config tftypes.V
 			proposed = with(proposed, a.Name, of(state, a.Name))
 		}
 	}
+	v.beginPlan(name)
 	resp, err := v.server.PlanResourceChange(v.t.Context(), &tfprotov6.PlanResourceChangeRequest{TypeName: name, Config: dynamic(v.t, kind, config),
 		PriorState: dynamic(v.t, kind, state), ProposedNewState: dynamic(v.t, kind, proposed), PriorPrivate: private})
 	if err != nil {

@@ -123,15 +123,17 @@ resource "holdfast_kv_prefix" "many" {
 	tf.must(0, "apply", "-auto-approve")
 	expect(301, 3)
 
-	// Existing keys are imported, unless the whole state is lost.
+	// Keys that differ from the configuration must be imported.
 	if forget, out := tf.command("state", "rm", "holdfast_kv_prefix.many"); forget.Run() != nil {
 		t.Fatal(out)
 	}
+	put("7", "other")
 	tf.requireOutput(tf.must(1, "apply", "-auto-approve"), "The prefix already has keys")
 	left := expiring() // by the failed applies
 	var client string
 	tf.outputValue("client", &client)
 	tf.must(0, "import", "holdfast_kv_prefix.many", "partition=default:"+client+"#app/many/")
+	tf.must(0, "apply", "-auto-approve")
 	if forget, out := tf.command("state", "rm", "holdfast_kv_prefix.config"); forget.Run() != nil {
 		t.Fatal(out)
 	}

@@ -57,7 +57,7 @@ resource "holdfast_kv" "k" {
 		{s.config(`ports = { http = 8600 }`), errorPattern(`ports.http: "8500" → "8600"`)},
 		{strings.Replace(cfg, `"acc"`, `"other"`, 1), errorPattern(`name: "acc" → "other"`)},
 		{strings.Replace(cfg, s.dir, s.dir+"-other", 1), errorPattern(`local.directory:`, `it contains the disks`)},
-		{cfg + strings.Replace(key, `"k"`, `"twice"`, 1), errorPattern(`The key already exists`, `Import it to manage it`)},
+		{cfg + strings.Replace(key, `"k"`, `"twice"`, 1), errorPattern(`Two resources manage one key`, `Declare it only once`)},
 		{cfg + strings.NewReplacer(`"k"`, `"lost"`, "holdfast_cluster.c.id", `"00000000-0000-4000-8000-000000000000"`).Replace(key), errorPattern(`Another cluster exists at this location`)},
 	} {
 		steps = append(steps, resource.TestStep{Config: refused.config, ExpectError: refused.error})

@@ -134,15 +134,29 @@ func newValues(t *testing.T) *values {
 	for name, s := range all.DataSourceSchemas {
 		v.schemas["data."+name] = s
 	}
-	// Leave the "gce" attribute unknown, so that the provider sends no requests to Compute Engine.
-	kind := all.Provider.ValueType().(tftypes.Object)
-	config := v.object(all.Provider.Block.Attributes, kind, nil)
-	config = with(config, "gce", tftypes.NewValue(kind.AttributeTypes["gce"], tftypes.UnknownValue))
-	resp, err := server.ConfigureProvider(t.Context(), &tfprotov6.ConfigureProviderRequest{Config: dynamic(t, kind, config)})
-	if err != nil || len(resp.Diagnostics) > 0 {
-		t.Fatal(err, show(resp.Diagnostics))
-	}
+	v.configure()
 	return v
+}
+
+// configure configures the provider, which then knows nothing of earlier calls.
+func (v *values) configure() {
+	v.t.Helper()
+	// Leave the "gce" attribute unknown, so that the provider sends no requests to Compute Engine.
+	schema := v.schemas["provider"]
+	kind := schema.ValueType().(tftypes.Object)
+	config := v.object(schema.Block.Attributes, kind, nil)
+	config = with(config, "gce", tftypes.NewValue(kind.AttributeTypes["gce"], tftypes.UnknownValue))
+	resp, err := v.server.ConfigureProvider(v.t.Context(), &tfprotov6.ConfigureProviderRequest{Config: dynamic(v.t, kind, config)})
+	if err != nil || len(resp.Diagnostics) > 0 {
+		v.t.Fatal(err, show(resp.Diagnostics))
+	}
+}
+
+// beginPlan keeps the plan of a key or an ACL object from being taken for that of its second owner.
+func (v *values) beginPlan(name string) {
+	if strings.HasPrefix(name, "holdfast_kv") || strings.HasPrefix(name, "holdfast_acl") {
+		v.configure()
+	}
 }
 
 // sample returns the value that a required attribute has while other attributes are tested.
@@ -411,6 +425,7 @@ func (v *values) try(name string, kind tftypes.Type, config tftypes.Value, plan 
 			proposed = with(proposed, a.Name, tftypes.NewValue(a.ValueType(), nil))
 		}
 	}
+	v.beginPlan(name)
 	planned, err := v.server.PlanResourceChange(ctx, &tfprotov6.PlanResourceChangeRequest{TypeName: name, Config: as,
 		PriorState: dynamic(v.t, kind, tftypes.NewValue(kind, nil)), ProposedNewState: dynamic(v.t, kind, proposed)})
 	if err != nil {

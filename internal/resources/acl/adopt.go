@@ -8,6 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"reflect"
+	"slices"
 	"strings"
 	"time"
 
@@ -20,16 +21,30 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Only a cluster that was created from a snapshot, or whose state was lost, has objects to adopt. An object is adopted if no client
-// has changed it since the restore, or if it already matches the configuration, because an interrupted apply may have written it.
+// A new resource adopts an existing object that matches its configuration, or that no client has changed since the cluster's
+// initial restore. Package ownership has the reasons.
 
-func (w *Where) object(kind, id string) env.Object {
-	return env.Object{ClusterID: w.ClusterID.ValueString(), Kind: kind, Name: id}
+// identify returns the identity of an object during an apply.
+func (b *base) identify(ctx context.Context, w *Where, kind, id string) env.Object {
+	return env.Object{ClusterID: b.env.ClusterOf(ctx, w.target()), Kind: kind, Name: strings.ToLower(id)}
 }
 
-// adopts reports whether a new resource may adopt an existing object, and records the adoption if so.
-func (b *base) adopts(restored *api.Restored, o env.Object, modifyIndex uint64, same bool) bool {
-	return restored != nil && (same || restored.HasACL(modifyIndex)) && b.env.Adopted.Add(o)
+// adopts reports whether a new resource may adopt an existing object, and records the adoption if so. The parameter own is true
+// if the object matches the configuration, or is that of the resource's predecessor.
+func (b *base) adopts(ctx context.Context, c *api.Client, o env.Object, modifyIndex uint64, own bool) (bool, error) {
+	if !own {
+		restored, err := env.Restored(ctx, c)
+		if err != nil || !restored.HasACL(modifyIndex) {
+			return false, err
+		}
+	}
+	return b.env.Adopted.Add(o), nil
+}
+
+// bequest records that the destruction of a replaced resource has left its object to the creation.
+func bequest(o env.Object) env.Object {
+	o.Kind = "replaced " + o.Kind
+	return o
 }
 
 func warnOverwritten(kind, name string, ds *diag.Diagnostics) {
@@ -40,20 +55,21 @@ func warnOverwritten(kind, name string, ds *diag.Diagnostics) {
 // adopt adopts the existing policy or role that has the same name as m. It returns false if another client or resource
 // manages that object.
 func (r *object[M, T, P]) adopt(ctx context.Context, c *api.Client, m P, existing T, ds *diag.Diagnostics) (bool, error) {
-	restored, err := r.env.Adopted.Adoptable(ctx, c)
-	if err != nil {
-		return false, err
-	}
 	found, same := *m, r.matches(*m, existing)
 	P(&found).fromAPI(existing)
 	n, id := m.named(), P(&found).named().ID
-	if !r.adopts(restored, n.object(r.what, id.ValueString()), r.modifyIndex(existing), same) {
-		return false, nil
+	o := r.identify(ctx, &n.Where, r.what, id.ValueString())
+	inherited := r.env.Adopted.Has(bequest(o))
+	adopted, err := r.adopts(ctx, c, o, r.modifyIndex(existing), same || inherited)
+	if !adopted {
+		return false, err
 	}
-	if n.ID = id; same {
+	n.ID = id
+	if same {
 		return true, nil
 	}
-	if _, err = r.set(c, ctx, m.toAPI()); err == nil {
+	_, err = r.set(c, ctx, m.toAPI())
+	if err == nil && !inherited {
 		warnOverwritten(r.what, n.Name.ValueString(), ds)
 	}
 	return true, err
@@ -66,8 +82,11 @@ func (m token) sameRights(t *api.ACLToken) bool {
 	return reflect.DeepEqual(m.toAPI(), want)
 }
 
-// sameLifetime reports whether a token was created with the expiration_ttl of m.
-func (m token) sameLifetime(t *api.ACLToken) bool {
+// sameIdentity reports whether a token has what no update can change: the expiration_ttl of m, and its accessor if named is true.
+func (m token) sameIdentity(t *api.ACLToken, named bool) bool {
+	if named && !strings.EqualFold(t.AccessorID, m.accessor()) {
+		return false
+	}
 	var ttl time.Duration
 	if t.ExpirationTime != nil {
 		ttl = t.ExpirationTime.Sub(t.CreateTime)
@@ -79,55 +98,60 @@ func (m token) sameLifetime(t *api.ACLToken) bool {
 // accessor and lifetime cannot be updated, so restored tokens that conflict in one of these are replaced. The parameter
 // named is true if the configuration specifies the accessor.
 func (r *Token) adopt(ctx context.Context, c *api.Client, m *token, want api.ACLToken, named bool, ds *diag.Diagnostics) (bool, error) {
-	restored, err := r.env.Adopted.Adoptable(ctx, c)
-	if err != nil || restored == nil {
-		return false, err
-	}
 	conflicts, bySecret, err := conflictsOf(ctx, c, want)
 	if err != nil || len(conflicts) == 0 {
 		return false, err
 	}
-	if t := &conflicts[0]; bySecret && (!named || strings.EqualFold(t.AccessorID, want.AccessorID)) && m.sameLifetime(t) {
+	if t := &conflicts[0]; bySecret && m.sameIdentity(t, named) {
 		same := m.sameRights(t)
-		if !r.adopts(restored, m.object("token", t.AccessorID), t.ModifyIndex, same) {
-			return false, nil
+		adopted, err := r.adopts(ctx, c, r.identify(ctx, &m.Where, tokenKind, t.AccessorID), t.ModifyIndex, same)
+		if !adopted {
+			return false, err
 		}
 		if !named {
 			m.AccessorID = types.StringValue(t.AccessorID)
 		}
 		if !same {
 			if err = m.update(ctx, c, t); err == nil {
-				warnOverwritten("token", t.AccessorID, ds)
+				warnOverwritten(tokenKind, t.AccessorID, ds)
 			}
 		}
 		return true, err
 	}
 	for _, t := range conflicts {
-		if !r.adopts(restored, m.object("token", t.AccessorID), t.ModifyIndex, false) {
-			return false, nil
+		adopted, err := r.adopts(ctx, c, r.identify(ctx, &m.Where, tokenKind, t.AccessorID), t.ModifyIndex, false)
+		if !adopted {
+			return false, err
 		}
 	}
 	for _, t := range conflicts {
 		if err := c.DeleteACLToken(ctx, t.AccessorID); err != nil {
 			return true, err
 		}
-		warnOverwritten("token", t.AccessorID, ds)
+		warnOverwritten(tokenKind, t.AccessorID, ds)
 	}
 	_, err = c.CreateACLToken(ctx, want)
 	return true, err
 }
 
 // conflictsOf returns the tokens that have the same secret or accessor as want. bySecret is true if the first of them has
-// that secret.
+// that secret. In a plan, the secret and the accessor may be empty.
 func conflictsOf(ctx context.Context, c *api.Client, want api.ACLToken) (all []api.ACLToken, bySecret bool, err error) {
-	accessors := []string{want.AccessorID}
-	holder, err := c.ACLTokenBySecret(ctx, want.SecretID)
-	if bySecret = err == nil; bySecret && !strings.EqualFold(holder.AccessorID, want.AccessorID) {
-		accessors = []string{holder.AccessorID, want.AccessorID}
-	} else if !bySecret && !errors.Is(err, api.ErrNoACL) {
-		return nil, false, err
+	var accessors []string
+	if want.SecretID != "" {
+		holder, err := c.ACLTokenBySecret(ctx, want.SecretID)
+		if err != nil && !errors.Is(err, api.ErrNoACL) {
+			return nil, false, err
+		}
+		bySecret = err == nil
+		if bySecret {
+			accessors = append(accessors, strings.ToLower(holder.AccessorID))
+		}
 	}
-	for _, accessor := range accessors {
+	if want.AccessorID != "" {
+		accessors = append(accessors, strings.ToLower(want.AccessorID))
+	}
+	for _, accessor := range slices.Compact(accessors) {
 		t, err := c.ACLToken(ctx, accessor) // unlike the lookup by secret, this response includes the indexes
 		if errors.Is(err, api.ErrNoACL) {
 			continue

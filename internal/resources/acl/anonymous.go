@@ -46,24 +46,19 @@ func (r *Token) ValidateConfig(ctx context.Context, req resource.ValidateConfigR
 // createAnonymous gives the anonymous token its permissions. It does not overwrite those that someone else has set.
 func (r *Token) createAnonymous(ctx context.Context, m *token, ds *diag.Diagnostics) {
 	foreign := false
-	err := r.do(ctx, &m.Where, func(ctx context.Context, c *api.Client) error {
+	err := r.exclusively(ctx, &m.Where, tokenKind, func(ctx context.Context, c *api.Client) error {
 		t, err := c.ACLToken(ctx, anonymousID)
 		if err != nil {
 			return err
 		}
-		if len(t.Policies)+len(t.Roles)+len(t.ServiceIdentities)+len(t.NodeIdentities)+len(t.TemplatedPolicies) > 0 {
-			restored, err := r.env.Adopted.Adoptable(ctx, c)
-			if err != nil {
-				return err
-			}
-			same := m.sameRights(&t)
-			foreign = !r.adopts(restored, m.object("token", anonymousID), t.ModifyIndex, same)
-			if foreign {
-				return nil
-			}
-			if !same {
-				warnOverwritten("token", anonymousID, ds)
-			}
+		replaceable := !hasPermissions(&t) || m.sameRights(&t)
+		adopted, err := r.adopts(ctx, c, r.identify(ctx, &m.Where, tokenKind, anonymousID), t.ModifyIndex, replaceable)
+		if !adopted {
+			foreign = true
+			return err
+		}
+		if !replaceable {
+			warnOverwritten(tokenKind, anonymousID, ds)
 		}
 		_, err = c.UpdateACLToken(ctx, m.toAPI())
 		return err
@@ -72,8 +67,12 @@ func (r *Token) createAnonymous(ctx context.Context, m *token, ds *diag.Diagnost
 	case err != nil:
 		ds.Append(diags.Error(apiProblem("The anonymous token could not be changed", err)))
 	case foreign:
-		ds.AddAttributeError(path.Root("accessor_id"), "The anonymous token already has permissions", "Import it to manage them. Nothing was changed.")
+		ds.AddAttributeError(path.Root("accessor_id"), "The anonymous token already has permissions", "They were left as they are. Import the token to manage them.")
 	}
+}
+
+func hasPermissions(t *api.ACLToken) bool {
+	return len(t.Policies)+len(t.Roles)+len(t.ServiceIdentities)+len(t.NodeIdentities)+len(t.TemplatedPolicies) > 0
 }
 
 // resetAnonymous removes all permissions from the anonymous token, which cannot be deleted.

@@ -115,34 +115,33 @@ func (r *BindingRule) ValidateConfig(ctx context.Context, req resource.ValidateC
 	}
 }
 
-// Create implements resource.Resource. A rule has no name, so an identical one is adopted in a restored cluster and after
-// a lost response: a duplicate would keep granting access after the resource has changed.
+// Create implements resource.Resource. A rule has no name, so an identical one is adopted: a duplicate would keep
+// granting access after the resource has changed.
 func (r *BindingRule) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var m bindingRule
 	if resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...); resp.Diagnostics.HasError() {
 		return
 	}
-	if err := r.do(ctx, &m.Where, func(ctx context.Context, c *api.Client) error {
-		restored, err := r.env.Adopted.Adoptable(ctx, c)
-		if err != nil {
+	take := func(is *api.ACLBindingRule) bool {
+		return r.env.Adopted.Add(r.identify(ctx, &m.Where, ruleKind, is.ID))
+	}
+	if err := r.exclusively(ctx, &m.Where, ruleKind, func(ctx context.Context, c *api.Client) error {
+		found, err := m.takeIdentical(ctx, c, take)
+		if found || err != nil {
 			return err
-		}
-		if restored != nil {
-			found, err := m.takeIdentical(ctx, c, func(is *api.ACLBindingRule) bool {
-				return r.adopts(restored, m.object(ruleKind, is.ID), is.ModifyIndex, r.env.Adopted.StateLost(ctx, c))
-			})
-			if found || err != nil {
-				return err
-			}
 		}
 		created, err := c.SetACLBindingRule(ctx, m.toAPI())
 		if errors.Is(err, api.ErrOutcomeUnknown) {
-			if found, _ := m.takeIdentical(ctx, c, func(*api.ACLBindingRule) bool { return true }); found { // otherwise err is reported
+			if found, _ := m.takeIdentical(ctx, c, take); found { // otherwise err is reported
 				return nil
 			}
 		}
+		if err != nil {
+			return err
+		}
 		m.ID = types.StringValue(created.ID)
-		return err
+		take(&created)
+		return nil
 	}); err != nil {
 		resp.Diagnostics.Append(diags.Error(apiProblem("The binding rule could not be created", err)))
 		return
@@ -208,10 +207,9 @@ func (r *BindingRule) Delete(ctx context.Context, req resource.DeleteRequest, re
 		return
 	}
 	id := m.ID.ValueString()
-	if r.env.Adopted.Has(m.object(ruleKind, id)) {
-		return
-	}
-	r.remove(ctx, &m.Where, "binding rule "+id, &resp.Diagnostics, func(ctx context.Context, c *api.Client) error { return c.DeleteACLBindingRule(ctx, id) })
+	r.remove(ctx, &m.Where, ruleKind, id, "binding rule "+id, &resp.Diagnostics, func(ctx context.Context, c *api.Client) error {
+		return c.DeleteACLBindingRule(ctx, id)
+	})
 }
 
 // ImportState implements resource.ResourceWithImportState: by ID.

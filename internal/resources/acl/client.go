@@ -73,19 +73,6 @@ func (b *base) Configure(_ context.Context, req resource.ConfigureRequest, resp 
 	b.env = env.Of(req.ProviderData, &resp.Diagnostics)
 }
 
-// ModifyPlan implements resource.ResourceWithModifyPlan: it refuses a resource without a cluster.
-func (b *base) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	if req.Plan.Raw.IsNull() {
-		return
-	}
-	var w Where
-	resp.Diagnostics.Append(req.Config.GetAttribute(ctx, path.Root("location"), &w.Location)...)
-	resp.Diagnostics.Append(req.Config.GetAttribute(ctx, path.Root("endpoints"), &w.Endpoints)...)
-	if w.Location.IsNull() && w.Endpoints.IsNull() {
-		b.env.RequireEndpoints(&resp.Diagnostics)
-	}
-}
-
 // client returns a client for the cluster, and fills in the cluster's ID if it is unknown.
 func (b *base) client(ctx context.Context, w *Where) (*api.Client, error) {
 	c, err := b.env.Connect(ctx, w.target())
@@ -110,6 +97,13 @@ func (b *base) do(ctx context.Context, w *Where, fn func(context.Context, *api.C
 	return b.env.Explain(w.target(), fn(ctx, c))
 }
 
+// exclusively is do for a creation or a deletion, which must not overlap with another one of that kind of object.
+func (b *base) exclusively(ctx context.Context, w *Where, kind string, fn func(context.Context, *api.Client) error) error {
+	return b.do(ctx, w, func(ctx context.Context, c *api.Client) error {
+		return b.env.Adopted.Exclusively(ctx, b.env.ClusterOf(ctx, w.target()), kind, func() error { return fn(ctx, c) })
+	})
+}
+
 // read calls do for a refresh. The result gone means that the object no longer exists and must be created again. If both
 // results are false, the request failed and ds has a diagnostic.
 func (b *base) read(ctx context.Context, w *Where, what string, ds *diag.Diagnostics, fn func(context.Context, *api.Client) error) (gone, read bool) {
@@ -132,9 +126,14 @@ func (b *base) read(ctx context.Context, w *Where, what string, ds *diag.Diagnos
 	return false, true
 }
 
-// remove calls do for a destroy. It succeeds if the cluster no longer exists.
-func (b *base) remove(ctx context.Context, w *Where, what string, ds *diag.Diagnostics, fn func(context.Context, *api.Client) error) {
-	err := b.do(ctx, w, fn)
+// remove calls fn to delete an object, unless another resource has taken it. It succeeds if the cluster no longer exists.
+func (b *base) remove(ctx context.Context, w *Where, kind, id, what string, ds *diag.Diagnostics, fn func(context.Context, *api.Client) error) {
+	err := b.exclusively(ctx, w, kind, func(ctx context.Context, c *api.Client) error {
+		if b.env.Adopted.Has(b.identify(ctx, w, kind, id)) {
+			return nil
+		}
+		return fn(ctx, c)
+	})
 	switch {
 	case err == nil, w.target().Gone(err):
 	case !env.Refused(err) && b.env.TargetUnprotected(ctx, w.target()): // a destroy deletes the cluster's objects first, and must not fail on them
@@ -163,7 +162,7 @@ func (b *base) importObject(ctx context.Context, req resource.ImportStateRequest
 		if errors.Is(err, api.ErrNoACL) {
 			p.Next = "Run holdfast acl " + what + " list to see the existing ones."
 		}
-		p.Next = strings.TrimSpace(p.Next + " Nothing was changed.")
+		p.Next = strings.TrimSpace(p.Next + " It was not added to the state.")
 		resp.Diagnostics.Append(diags.Error(p))
 		return
 	}
@@ -205,7 +204,7 @@ func advice(err error) (field, next string) {
 }
 
 func alreadyExists(field, what, name string) problem.Error {
-	return problem.Error{Field: field, What: "The " + what + " already exists", Why: fmt.Sprintf("the cluster has one named %q", name),
+	return problem.Error{Field: field, What: "The " + what + " already exists", Why: fmt.Sprintf("the cluster has one named %q, which differs from this resource or belongs to another one", name),
 		Next: "Import it to manage it, or use another " + strings.ReplaceAll(field, "_", " ") + ". If this apply replaces it, the new one is created first because it " +
 			"or a resource that refers to it has create_before_destroy: remove that setting."}
 }

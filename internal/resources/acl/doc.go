@@ -9,5 +9,6 @@
 // created again. A token's secret is a write-only argument, so it is in neither state nor plan. The cluster stores only
 // a hash of the secret, which therefore cannot be read back. Changing the secret replaces the token.
 //
-// In a cluster that was created from a snapshot, a resource adopts its restored object (adopt.go).
+// A new resource adopts an equal or a restored object (adopt.go), and a plan refuses conflicts between resources (plan.go). A
+// deleted policy, role or auth method takes other objects' permissions with it, so it moves only by a moved or a removed block.
 package acl

@@ -4,6 +4,7 @@
 package acl
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"reflect"
@@ -82,6 +83,8 @@ type object[M, T any, P model[M, T]] struct {
 	set         func(*api.Client, context.Context, T) (T, error)
 	deleteByID  func(*api.Client, context.Context, string) error
 	modifyIndex func(T) uint64
+	// linked means that tokens refer to the object by its ID, even if they were given its name. A replacement therefore keeps it.
+	linked bool
 }
 
 // Create implements resource.Resource.
@@ -92,7 +95,7 @@ func (r *object[M, T, P]) Create(ctx context.Context, req resource.CreateRequest
 	}
 	n, want, exists := P(&m).named(), P(&m).toAPI(), false
 	name := n.Name.ValueString()
-	err := r.do(ctx, &n.Where, func(ctx context.Context, c *api.Client) error {
+	err := r.exclusively(ctx, &n.Where, r.what, func(ctx context.Context, c *api.Client) error {
 		made, err := r.set(c, ctx, want)
 		if err != nil {
 			there, gerr := r.byName(c, ctx, name)
@@ -109,6 +112,7 @@ func (r *object[M, T, P]) Create(ctx context.Context, req resource.CreateRequest
 			made = there // only the response was lost
 		}
 		P(&m).fromAPI(made)
+		r.env.Adopted.Add(r.identify(ctx, &n.Where, r.what, n.ID.ValueString()))
 		return nil
 	})
 	if err != nil {
@@ -179,10 +183,14 @@ func (r *object[M, T, P]) Delete(ctx context.Context, req resource.DeleteRequest
 		return
 	}
 	n := P(&m).named()
-	if r.env.Adopted.Has(n.object(r.what, n.ID.ValueString())) {
+	o := r.identify(ctx, &n.Where, r.what, n.ID.ValueString())
+	next, ds := req.Private.GetKey(ctx, successorKey)
+	resp.Diagnostics.Append(ds...)
+	if bytes.Equal(next, successor(o.ClusterID, n.Name.ValueString())) {
+		r.env.Adopted.Add(bequest(o))
 		return
 	}
-	r.remove(ctx, &n.Where, r.what+" "+n.Name.ValueString(), &resp.Diagnostics, func(ctx context.Context, c *api.Client) error {
+	r.remove(ctx, &n.Where, r.what, n.ID.ValueString(), r.what+" "+n.Name.ValueString(), &resp.Diagnostics, func(ctx context.Context, c *api.Client) error {
 		return r.deleteByID(c, ctx, n.ID.ValueString())
 	})
 }

@@ -29,6 +29,8 @@ var (
 // NewToken returns the resource holdfast_acl_token.
 func NewToken() resource.Resource { return &Token{} }
 
+const tokenKind = "token"
+
 type token struct {
 	Where
 	Rights
@@ -44,6 +46,9 @@ type token struct {
 func (r *Token) Metadata(_ context.Context, req resource.MetadataRequest, resp *resource.MetadataResponse) {
 	resp.TypeName = req.ProviderTypeName + "_acl_token"
 }
+
+// accessor returns the accessor as the cluster spells it, or the empty string if it is unknown.
+func (m *token) accessor() string { return strings.ToLower(m.AccessorID.ValueString()) }
 
 func (m *token) toAPI() api.ACLToken {
 	t := api.ACLToken{AccessorID: m.AccessorID.ValueString(), Description: m.Description.ValueString(), Roles: links(m.Roles)}
@@ -94,7 +99,12 @@ func (r *Token) Create(ctx context.Context, req resource.CreateRequest, resp *re
 	want, exists := m.toAPI(), false
 	var holder api.ACLToken // the existing token with this secret
 	want.SecretID, want.ExpirationTTL = secret.ValueString(), m.ExpirationTTL.ValueString()
-	err := r.do(ctx, &m.Where, func(ctx context.Context, c *api.Client) error {
+	err := r.exclusively(ctx, &m.Where, tokenKind, func(ctx context.Context, c *api.Client) (failure error) {
+		defer func() {
+			if failure == nil {
+				r.env.Adopted.Add(r.identify(ctx, &m.Where, tokenKind, m.accessor()))
+			}
+		}()
 		_, err := c.CreateACLToken(ctx, want)
 		if err == nil {
 			return nil
@@ -176,10 +186,7 @@ func (r *Token) Delete(ctx context.Context, req resource.DeleteRequest, resp *re
 	if resp.Diagnostics.Append(req.State.Get(ctx, &m)...); resp.Diagnostics.HasError() {
 		return
 	}
-	if r.env.Adopted.Has(m.object("token", strings.ToLower(m.AccessorID.ValueString()))) {
-		return
-	}
-	r.remove(ctx, &m.Where, "token "+m.AccessorID.ValueString(), &resp.Diagnostics, func(ctx context.Context, c *api.Client) error {
+	r.remove(ctx, &m.Where, tokenKind, m.accessor(), "token "+m.AccessorID.ValueString(), &resp.Diagnostics, func(ctx context.Context, c *api.Client) error {
 		if m.anonymous() {
 			return resetAnonymous(ctx, c)
 		}

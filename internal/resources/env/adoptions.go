@@ -6,57 +6,64 @@ package env
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/ownership"
 )
 
-// Object identifies a key, policy, role or token. ClusterID is empty for a cluster that is reached through endpoints.
-type Object struct{ ClusterID, Kind, Name string }
+// Object identifies a key, an ACL object or a pool.
+type Object = ownership.Object
 
-// Adoptions are the existing objects that resources have adopted during this apply. A resource with create_before_destroy
-// can adopt the object of the instance that it replaces, which must then not delete it.
+// Adoptions are the objects that resources have created or adopted during this apply. Their former resources must not delete
+// them. See package ownership.
 type Adoptions struct {
 	objects  sync.Map
 	clusters sync.Map // by ID
+	locks    sync.Map // a channel for each cluster and kind of object, which has an element while it is locked
+	ids      sync.Map // a function that returns the result of ClusterOf, by route
+	plans    ownership.Ledger
+	applying atomic.Bool // an object was taken, so this process serves an apply
 }
 
-// Add records an adoption. It reports false if another resource has already adopted the object.
+// Add records that a resource has taken an object. It reports false if another resource has already done so.
 func (a *Adoptions) Add(o Object) bool {
+	a.applying.Store(true)
 	_, taken := a.objects.LoadOrStore(o, true)
 	return !taken
 }
 
-// Has reports whether a resource has adopted the object.
+// Has reports whether a resource has taken the object.
 func (a *Adoptions) Has(o Object) bool {
 	_, ok := a.objects.Load(o)
 	return ok
 }
 
-// KeyObject identifies a key.
-func KeyObject(clusterID, partition, key string) Object {
-	return Object{ClusterID: clusterID, Kind: "key in " + partition, Name: key}
+// Exclusively calls fn while no other call for that kind of object in that cluster runs. It is for objects without a
+// check-and-set, which could otherwise be deleted while they are being adopted.
+func (a *Adoptions) Exclusively(ctx context.Context, clusterID, kind string, fn func() error) error {
+	stored, _ := a.locks.LoadOrStore(Object{ClusterID: clusterID, Kind: kind}, make(chan struct{}, 1))
+	lock, _ := stored.(chan struct{})
+	select {
+	case lock <- struct{}{}:
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	defer func() { <-lock }()
+	return fn()
 }
 
 // MarkStateLost records that this apply has adopted a cluster.
 func (a *Adoptions) MarkStateLost(clusterID string) { a.clusters.Store(clusterID, true) }
 
-// StateLost reports whether this apply has adopted a client's cluster. Only then is an object that equals a new resource presumed to be
-// its own. Otherwise it may belong to another resource, and destroying either would delete it for both.
-func (a *Adoptions) StateLost(ctx context.Context, c *api.Client) bool {
-	for id := range a.clusters.Range {
-		if node, err := c.Stores(ctx); err == nil && id == node.ClusterID { // after an error, the resource advises an import
-			return true
-		}
-	}
-	return false
+// StateLost reports whether this apply has adopted a cluster, whose objects then have no former resources.
+func (a *Adoptions) StateLost(clusterID string) bool {
+	_, ok := a.clusters.Load(clusterID)
+	return ok
 }
 
-// Adoptable returns nil if new resources may adopt nothing in a cluster. Otherwise they may adopt the objects that equal their
-// configuration, and overwrite those that the result has.
-func (a *Adoptions) Adoptable(ctx context.Context, c *api.Client) (*api.Restored, error) {
+// Restored returns what a cluster has from its initial restore, or nil. New resources may overwrite those objects.
+func Restored(ctx context.Context, c *api.Client) (*api.Restored, error) {
 	setup, err := c.Setup(ctx)
-	if err == nil && setup.Restored == nil && a.StateLost(ctx, c) {
-		return new(api.Restored), nil
-	}
 	return setup.Restored, err
 }

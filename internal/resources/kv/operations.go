@@ -4,23 +4,40 @@
 package kv
 
 import (
-	"bytes"
+	"cmp"
 	"context"
 	"encoding/base64"
-	"errors"
-	"fmt"
+	"slices"
 	"unicode/utf8"
 
+	"github.com/hashicorp/terraform-plugin-framework/attr"
+	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/keys"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// errConflict means that a check-and-set failed because the key has a different modify index.
-var errConflict = errors.New("the key has another version than expected")
+func (m *model) scope() keys.Scope {
+	return keys.Scope{Target: m.target(), Partition: m.Partition.ValueString(), Name: m.Key.ValueString()}
+}
 
-func (m *model) read() api.Read {
-	return api.Read{Consistency: api.Consistent, Partition: m.Partition.ValueString()}
+// held returns the key of a state.
+func (m *model) held() map[string]keys.Held {
+	data, _ := m.bytes() // a state has valid base64
+	return map[string]keys.Held{m.Key.ValueString(): {Index: uint64(m.ModifyIndex.ValueInt64()), Data: data, Hidden: m.writeOnly()}}
+}
+
+// want returns the key of a configuration. The parameter was is the state, or nil. A write-only value is written only if
+// value_wo_version has changed, because an ephemeral value may be different in every run.
+func (m *model) want(was *model) map[string]keys.Value {
+	data, _ := m.bytes() // it is validated
+	value := keys.Value{Data: data, Flags: new(uint64(m.Flags.ValueInt64()))}
+	value.Keep = was != nil && m.writeOnly() && m.ValueWOVersion.Equal(was.ValueWOVersion)
+	value.Unknown = slices.ContainsFunc([]attr.Value{m.Value, m.ValueBase64, m.ValueWO, m.ValueBase64WO, m.Flags}, attr.Value.IsUnknown)
+	return map[string]keys.Value{m.Key.ValueString(): value}
 }
 
 func (m *model) bytes() ([]byte, error) {
@@ -63,75 +80,25 @@ func (m *model) inferValue(modifyIndex uint64) []byte {
 	return []byte(hiddenValue)
 }
 
+// get returns the key, or api.ErrNotFound.
 func (r *Resource) get(ctx context.Context, m *model) (api.KVPair, error) {
-	c, err := r.client(ctx, m)
-	if err != nil {
-		return api.KVPair{}, err
+	found, err := m.scope().Fetch(ctx, r.env)
+	if len(found) == 0 {
+		return api.KVPair{}, cmp.Or(err, api.ErrNotFound)
 	}
-	pair, _, err := c.Get(ctx, m.Key.ValueString(), m.read())
-	return pair, err
+	return found[0], nil
 }
 
-// write sets the key if its modify index is index (0 for a new key), and records the new index in m. It does not write
-// an unchanged value, which could wake the key's watchers.
-func (r *Resource) write(ctx context.Context, m *model, index uint64) error {
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	value, err := m.bytes()
+// write creates or updates the key, and records its new index in m.
+func (r *Resource) write(ctx context.Context, m, was *model, ds *diag.Diagnostics) {
+	change := keys.Change{Scope: m.scope(), Want: m.want(was)}
+	if was != nil {
+		change.Had = was.held()
+	}
+	result, err := keys.Apply(ctx, r.env, change, ds)
 	if err != nil {
-		return fmt.Errorf("value_base64: %w", err)
+		ds.Append(diags.Error(problem.From("The key could not be written", err, "")))
+		return
 	}
-	c, err := r.client(ctx, m)
-	if err != nil {
-		return err
-	}
-	key, flags := m.Key.ValueString(), uint64(m.Flags.ValueInt64())
-	if index != 0 {
-		pair, _, err := c.Get(ctx, key, m.read()) // the write reports an error
-		if err == nil && pair.ModifyIndex == index && bytes.Equal(pair.Value, value) && pair.Flags == flags {
-			m.ModifyIndex = types.Int64Value(int64(index))
-			return nil
-		}
-	}
-	ok, err := c.CAS(ctx, key, value, index, api.Write{Flags: flags, Partition: m.Partition.ValueString()})
-	if err != nil && !errors.Is(err, api.ErrOutcomeUnknown) && !unavailable(err) {
-		return err
-	}
-	// Read the key back, because a write does not return the new index. This also resolves a lost response. The index
-	// proves nothing, because a write of an unchanged value can keep it.
-	pair, _, gerr := c.Get(ctx, key, m.read())
-	ours := gerr == nil && bytes.Equal(pair.Value, value) && pair.Flags == flags
-	switch {
-	case ours && (ok || err != nil):
-		m.ModifyIndex = types.Int64Value(int64(pair.ModifyIndex))
-		return nil
-	case err != nil:
-		return err
-	case !ok:
-		return errConflict
-	case gerr != nil && !errors.Is(gerr, api.ErrNotFound):
-		return fmt.Errorf("it was written, but could not be read back: %w", gerr)
-	default:
-		return fmt.Errorf("it was written, but another client changed it immediately: %w", errConflict)
-	}
-}
-
-// remove deletes the key if it still has the model's modify index. A key that is already gone is not an error.
-func (r *Resource) remove(ctx context.Context, m *model) error {
-	c, err := r.client(ctx, m)
-	if err != nil {
-		return err
-	}
-	key := m.Key.ValueString()
-	ok, err := c.DeleteCAS(ctx, key, uint64(m.ModifyIndex.ValueInt64()), api.Write{Partition: m.Partition.ValueString()})
-	if ok && err == nil {
-		return nil
-	}
-	if _, _, gerr := c.Get(ctx, key, m.read()); errors.Is(gerr, api.ErrNotFound) {
-		return nil
-	}
-	if err != nil {
-		return err
-	}
-	return errConflict
+	m.ModifyIndex = types.Int64Value(int64(result.Versions[change.Name]))
 }

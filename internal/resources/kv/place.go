@@ -6,7 +6,6 @@ package kv
 import (
 	"context"
 	"fmt"
-	"time"
 
 	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
@@ -18,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/keys"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -28,9 +28,6 @@ import (
 // foundKey is a private state key. It marks a cluster_id that an import discovered, rather than one that the
 // configuration requires.
 const foundKey = "found"
-
-// planLookupTimeout limits the lookup of a key during a plan.
-const planLookupTimeout = 5 * time.Second
 
 // clusterRef holds the attributes that identify the cluster. They may be unknown.
 type clusterRef struct {
@@ -71,6 +68,19 @@ func (w clusterRef) place(ctx context.Context) (l spec.Location, known bool) {
 	return l, err == nil
 }
 
+// target returns the attributes with a location in place of local.
+func (w clusterRef) target(ctx context.Context) env.Target {
+	t := env.Target{ClusterID: w.id, Endpoints: w.endpoints}
+	l, known := w.place(ctx)
+	switch {
+	case known:
+		t.Location = types.StringValue(l.String())
+	case !w.local.IsNull() || !w.location.IsNull():
+		t.Location = types.StringUnknown()
+	}
+	return t
+}
+
 // problem returns an error if the attributes are incomplete or conflict with each other.
 func (w clusterRef) problem(ctx context.Context) *problem.Error {
 	const next = "Set one of them: location = holdfast_cluster.NAME.location works for every cluster."
@@ -104,10 +114,11 @@ func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConf
 }
 
 // ModifyPlan implements resource.ResourceWithModifyPlan. It keeps the omitted attributes that refer to the same
-// cluster, and warns if a new key already exists.
+// cluster, and checks who owns the key.
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	if req.Plan.Raw.IsNull() {
-		return // a destroy
+		r.planKey(ctx, req, resp) // a destroy
+		return
 	}
 	given := clusterRefOf(ctx, req.Config, &resp.Diagnostics)
 	if given.local.IsNull() && given.location.IsNull() && given.endpoints.IsNull() {
@@ -150,10 +161,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if !given.id.IsNull() {
 		resp.Diagnostics.Append(resp.Private.SetKey(ctx, foundKey, []byte("false"))...)
 	}
-	if replaced, _ := req.Private.GetKey(ctx, plannedKey); created && replaced == nil {
-		r.warnIfExists(ctx, req, resp)
-	}
-	resp.Diagnostics.Append(resp.Private.SetKey(ctx, plannedKey, []byte("true"))...) // lets the plan of a replacement know that the existing key is its own
+	r.planKey(ctx, req, resp)
 }
 
 // keepIndex keeps modify_index if nothing else changes. Otherwise the omitted computed attributes alone would make it
@@ -168,40 +176,26 @@ func keepIndex(ctx context.Context, req resource.ModifyPlanRequest, resp *resour
 	}
 }
 
-// plannedKey is a private state key. It marks a resource that already has a key.
-const plannedKey = "planned"
-
-// warnIfExists warns if a new key already exists. This is not an error, because another resource in the same
-// configuration may be about to delete the key.
-func (r *Resource) warnIfExists(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	if r.env == nil || !req.Config.Raw.IsFullyKnown() {
-		return
+// planKey passes the state and the configuration to keys.Plan.
+func (r *Resource) planKey(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	ds := &resp.Diagnostics
+	var state *keys.State
+	if !req.State.Raw.IsNull() {
+		var was model
+		ds.Append(req.State.Get(ctx, &was)...)
+		state = &keys.State{Scope: was.scope(), Had: was.held()}
 	}
-	var m model
-	resp.Diagnostics.Append(req.Config.Get(ctx, &m)...)
-	if resp.Diagnostics.HasError() {
-		return
+	var config *keys.Config
+	if !req.Plan.Raw.IsNull() {
+		var m model // it cannot hold an unknown local, so the attributes are read one by one
+		for name, field := range map[string]any{"key": &m.Key, "partition": &m.Partition, "flags": &m.Flags, "value": &m.Value, "value_base64": &m.ValueBase64} {
+			ds.Append(req.Plan.GetAttribute(ctx, path.Root(name), field)...)
+		}
+		m.readWriteOnly(ctx, req.Config, ds)
+		config = &keys.Config{Scope: m.scope(), Want: m.want(nil)}
+		config.Target = clusterRefOf(ctx, req.Config, ds).target(ctx)
 	}
-	ctx, cancel := context.WithTimeout(ctx, planLookupTimeout)
-	defer cancel()
-	pair, err := r.get(ctx, &m)
-	if err != nil {
-		return
-	}
-	if m.Partition.IsNull() { // the configuration has no defaults
-		m.Partition = types.StringValue("default")
-	}
-	p := alreadyExists(m.Key.ValueString())
-	if restored, _ := r.restored(ctx, &m); adoptionOf(restored, &m, pair) != foreign { // the apply reports an error
-		p = problem.Error{Field: "key", What: "This change adopts an existing key",
-			Why: fmt.Sprintf("the cluster already has %q, which gets the configured value and is deleted with this resource", m.Key.ValueString())}
-	}
-	resp.Diagnostics.Append(diags.Warning(p))
-}
-
-func alreadyExists(key string) problem.Error {
-	return problem.Error{Field: "key", What: "The key already exists", Why: fmt.Sprintf("another client wrote %q, and creating it would overwrite that value", key),
-		Next: "Import it to manage it, or use another key."}
+	keys.Plan(ctx, r.env, req, resp, state, config)
 }
 
 // clusterIDImported reports whether the state's cluster_id was discovered by an import.

@@ -4,20 +4,14 @@
 // Package kv implements the resource holdfast_kv, which manages one key. It reaches the cluster either through the
 // nodes' communicators or directly with the provider's certificate and token.
 //
-// Every write is a check-and-set on the modify index in the state, so it never overwrites another client's later write.
-// If the response to a write is lost, the key is read back: either the write took effect, or it is reported as an
-// error. An unresponsive cluster causes only a warning during a refresh, so that a plan to repair the cluster can still
-// succeed.
-//
-// In a cluster that was created from a snapshot, or whose state was lost, a resource adopts its key (adopt.go).
+// Package keys makes the changes. An unresponsive cluster causes only a warning during a refresh, so that a plan to repair the
+// cluster can still succeed.
 package kv
 
 import (
 	"context"
-	"encoding/base64"
 	"errors"
 	"fmt"
-	"net/http"
 	"strings"
 	"time"
 
@@ -30,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/keys"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -79,16 +74,6 @@ func (m *model) target() env.Target {
 	return env.Target{Local: m.Local, Location: m.Location, ClusterID: m.ClusterID, Endpoints: m.Endpoints}
 }
 
-// client returns a client for the model's cluster.
-func (r *Resource) client(ctx context.Context, m *model) (*api.Client, error) {
-	return r.env.Client(ctx, m.target())
-}
-
-// failure describes an operation on the key that failed.
-func (r *Resource) failure(what string, m *model, err error) problem.Error {
-	return problem.From(what, r.env.Explain(m.target(), err), "")
-}
-
 // Create implements resource.Resource. An existing key is an error, unless it can be adopted.
 func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	var m model
@@ -97,12 +82,8 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	if err := r.writeOrAdopt(ctx, &m, 0, &resp.Diagnostics); err != nil {
-		p := r.failure("The key could not be written", &m, err)
-		if errors.Is(err, errConflict) {
-			p = alreadyExists(m.Key.ValueString())
-		}
-		resp.Diagnostics.Append(diags.Error(p))
+	r.write(ctx, &m, nil, &resp.Diagnostics)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
@@ -151,16 +132,8 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	err := r.keepValue(ctx, &m, &was)
-	if err == nil {
-		err = r.writeOrAdopt(ctx, &m, uint64(was.ModifyIndex.ValueInt64()), &resp.Diagnostics)
-	}
-	if err != nil {
-		p := r.failure("The key could not be written", &m, err)
-		if errors.Is(err, errConflict) || errors.Is(err, api.ErrNotFound) {
-			p = changed(m.Key.ValueString())
-		}
-		resp.Diagnostics.Append(diags.Error(p))
+	r.write(ctx, &m, &was, &resp.Diagnostics)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
@@ -170,30 +143,10 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var m model
 	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
-	if resp.Diagnostics.HasError() || r.env.Adopted.Has(m.object()) {
+	if resp.Diagnostics.HasError() {
 		return
 	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	err := r.remove(ctx, &m)
-	switch {
-	case m.target().Gone(err): // the key was deleted with its cluster
-	case errors.Is(err, errConflict):
-		resp.Diagnostics.Append(diags.Error(changed(m.Key.ValueString())))
-	case err != nil && !env.Refused(err) && r.env.TargetUnprotected(ctx, m.target()): // a destroy deletes the cluster's keys first, and must not fail on them
-		resp.Diagnostics.Append(diags.Warning(problem.Error{Field: "key", What: "The key was not deleted", Why: fmt.Sprintf("%s: %v", m.Key.ValueString(), err),
-			Next: "It was removed from the state, because the cluster is not protected from deletion. If the cluster is not destroyed now, the key still exists when it runs again."}))
-	case err != nil:
-		p := r.failure("The key could not be deleted", &m, err)
-		p.Next = strings.TrimSpace(p.Next + " To stop managing it, remove it from the state: terraform state rm.")
-		resp.Diagnostics.Append(diags.Error(p))
-	}
-}
-
-func changed(key string) problem.Error {
-	return problem.Error{Field: "key", What: "Another client changed the key",
-		Why:  fmt.Sprintf("%q was written after the plan was created, and applying would overwrite that change", key),
-		Next: "Plan again, review the changes, and apply. Nothing was changed."}
+	keys.Destroy(ctx, r.env, m.scope(), m.held(), &resp.Diagnostics)
 }
 
 // ImportState implements resource.ResourceWithImportState.
@@ -216,7 +169,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	default:
 		c, err := r.env.Reach(ctx, l.Location, "")
 		if err != nil {
-			resp.Diagnostics.Append(diags.Error(problem.From("The key cannot be imported", err, "Nothing was changed.")))
+			resp.Diagnostics.Append(diags.Error(problem.From("The key cannot be imported", err, "It was not added to the state.")))
 			return
 		}
 		set("location", l.String())
@@ -241,14 +194,8 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 		return
 	}
 	if _, err := r.get(ctx, &m); err != nil {
-		resp.Diagnostics.Append(diags.Error(problem.From("The key cannot be imported", r.env.Explain(m.target(), err), "Nothing was changed.")))
+		resp.Diagnostics.Append(diags.Error(problem.From("The key cannot be imported", r.env.Explain(m.target(), err), "It was not added to the state.")))
 	}
-}
-
-// unavailable reports whether err is a 5xx response, which may be temporary.
-func unavailable(err error) bool {
-	e, ok := errors.AsType[*api.Error](err)
-	return ok && e.Status >= http.StatusInternalServerError
 }
 
 // The state holds neither a write-only value nor its hash, because a short value could be guessed from its hash. Drift is
@@ -267,20 +214,4 @@ func (m *model) writeOnly() bool { return !m.ValueWOVersion.IsNull() }
 func (m *model) readWriteOnly(ctx context.Context, config tfsdk.Config, ds *diag.Diagnostics) {
 	ds.Append(config.GetAttribute(ctx, path.Root("value_wo"), &m.ValueWO)...)
 	ds.Append(config.GetAttribute(ctx, path.Root("value_base64_wo"), &m.ValueBase64WO)...)
-}
-
-// keepValue makes an update keep the stored value unless value_wo_version has changed: an ephemeral value may be
-// different in every run. The update's check-and-set detects a concurrent write.
-func (r *Resource) keepValue(ctx context.Context, m, was *model) error {
-	if !m.writeOnly() || !m.ValueWOVersion.Equal(was.ValueWOVersion) {
-		return nil
-	}
-	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
-	defer cancel()
-	pair, err := r.get(ctx, m)
-	if err != nil {
-		return err
-	}
-	m.ValueWO, m.ValueBase64WO = types.StringNull(), types.StringValue(base64.StdEncoding.EncodeToString(pair.Value))
-	return nil
 }

@@ -40,7 +40,7 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 	needsVersion := stringvalidator.AlsoRequires(path.MatchRoot("value_wo_version"))
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "A key in a cluster. Every write uses check-and-set: if the key changes between plan and apply, the apply fails instead " +
-			"of overwriting it.",
+			"of overwriting it. An existing key is adopted if it has the configured value and flags: see [Moving keys and ACL objects](../index.md#moving-keys-and-acl-objects).",
 		Attributes: map[string]schema.Attribute{
 			"local": schema.SingleNestedAttribute{
 				Optional: true, Computed: true,

@@ -2,15 +2,13 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package kvprefix implements the resource holdfast_kv_prefix, which manages all keys with a prefix. A refresh records the version
-// of each key in the private state, and an apply writes with check-and-set on those (changes.go).
+// of each key in the private state, and package keys writes with check-and-set on those.
 package kvprefix
 
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
-	"maps"
 	"strings"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
@@ -21,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/keys"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -46,24 +45,29 @@ func (r *Resource) Configure(_ context.Context, req resource.ConfigureRequest, r
 	r.env = env.Of(req.ProviderData, &resp.Diagnostics)
 }
 
-// ModifyPlan implements resource.ResourceWithModifyPlan: it refuses a resource without a cluster, and plans an omitted cluster_id.
+// ModifyPlan implements resource.ResourceWithModifyPlan: it refuses a resource without a cluster, plans an omitted cluster_id, and
+// checks who owns the keys.
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	var was model
+	var state *keys.State
+	if !req.State.Raw.IsNull() {
+		resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
+		state = &keys.State{Scope: was.scope(), Had: was.held(nil)}
+	}
 	if req.Plan.Raw.IsNull() {
+		keys.Plan(ctx, r.env, req, resp, state, nil)
 		return
 	}
 	var m model
-	resp.Diagnostics.Append(req.Config.Get(ctx, &m)...)
+	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
+	resp.Diagnostics.Append(req.Config.GetAttribute(ctx, path.Root("cluster_id"), &m.ClusterID)...)
 	if m.Location.IsNull() && m.Endpoints.IsNull() {
 		r.env.RequireEndpoints(&resp.Diagnostics)
 	}
-	if !m.ClusterID.IsNull() {
-		return
+	if m.ClusterID.IsNull() {
+		resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("cluster_id"), was.clusterIDAt(m.Location))...)
 	}
-	var was model
-	if !req.State.Raw.IsNull() {
-		resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
-	}
-	resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("cluster_id"), was.clusterIDAt(m.Location))...)
+	keys.Plan(ctx, r.env, req, resp, state, &keys.Config{Scope: m.scope(), Want: m.want()})
 }
 
 // clusterIDAt returns the cluster_id for a configuration that omits it. An import cannot see the configuration, and always
@@ -109,25 +113,20 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	if resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...); resp.Diagnostics.HasError() {
 		return
 	}
-	var shown versions
-	wasEmpty := false
-	err := r.withKeys(ctx, &m, func(c *api.Client, current []api.KVPair) (err error) {
-		wasEmpty = len(current) == 0
-		shown, err = r.adopt(ctx, c, &m, current, &resp.Diagnostics)
-		if err != nil {
-			return err
-		}
-		return m.write(ctx, c, current, shown, m.values())
-	})
+	result, err := keys.Apply(ctx, r.env, keys.Change{Scope: m.scope(), Want: m.want()}, &resp.Diagnostics)
 	if err != nil {
 		resp.Diagnostics.Append(notWritten(err))
 	}
 	// Terraform replaces a resource that has failed. That cleans up the keys of this attempt, but must not delete adopted ones.
-	wrote := len(shown) > 0 || errors.Is(err, api.ErrOutcomeUnknown)
-	if err == nil || (wasEmpty && wrote) {
-		shown.save(ctx, resp.Private, &resp.Diagnostics)
+	if err == nil || result.Created {
+		versions(result.Versions).save(ctx, resp.Private, &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 	}
+}
+
+func (r *Resource) fetch(ctx context.Context, m *model) ([]api.KVPair, error) {
+	current, err := m.scope().Fetch(ctx, r.env)
+	return current, r.env.Explain(m.target(), err)
 }
 
 // Read implements resource.Resource.
@@ -136,11 +135,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	if resp.Diagnostics.Append(req.State.Get(ctx, &m)...); resp.Diagnostics.HasError() {
 		return
 	}
-	var shown versions
-	err := r.withKeys(ctx, &m, func(_ *api.Client, current []api.KVPair) error {
-		shown = m.show(current)
-		return nil
-	})
+	current, err := r.fetch(ctx, &m)
 	switch refusal := r.env.RefusedRefresh(err); {
 	case refusal != nil:
 		resp.Diagnostics.Append(refusal)
@@ -151,24 +146,26 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 		p.Next = strings.TrimSpace(p.Next + " The last known state is shown.")
 		resp.Diagnostics.Append(r.env.FailedRefresh(p))
 	default:
-		shown.save(ctx, resp.Private, &resp.Diagnostics)
+		m.show(current).save(ctx, resp.Private, &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 	}
 }
 
 // Update implements resource.Resource.
 func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
-	var m model
-	if resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...); resp.Diagnostics.HasError() {
+	var m, was model
+	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
+	resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
+	if resp.Diagnostics.HasError() {
 		return
 	}
 	shown := loadVersions(ctx, req.Private, &resp.Diagnostics)
-	err := r.withKeys(ctx, &m, func(c *api.Client, current []api.KVPair) error { return m.write(ctx, c, current, shown, m.values()) })
+	result, err := keys.Apply(ctx, r.env, keys.Change{Scope: m.scope(), Had: was.held(shown), Want: m.want()}, &resp.Diagnostics)
 	if err != nil {
 		resp.Diagnostics.Append(notWritten(err))
 		return
 	}
-	shown.save(ctx, resp.Private, &resp.Diagnostics)
+	versions(result.Versions).save(ctx, resp.Private, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 }
 
@@ -179,35 +176,18 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 		return
 	}
 	shown := loadVersions(ctx, req.Private, &resp.Diagnostics)
-	listed := false
-	err := r.withKeys(ctx, &m, func(c *api.Client, current []api.KVPair) error {
-		listed = true
-		if len(shown) == 0 { // Terraform passes no private state when it replaces a tainted resource
-			shown = m.unchanged(current)
-		}
-		maps.DeleteFunc(shown, func(key string, _ uint64) bool { return r.env.Adopted.Has(m.object(key)) })
-		return m.write(ctx, c, current, shown, nil)
-	})
-	switch {
-	case err == nil, m.target().Gone(err):
-	case !listed && !env.Refused(err) && r.env.TargetUnprotected(ctx, m.target()): // a destroy deletes the keys first, and must not fail on them
-		resp.Diagnostics.Append(diags.Warning(problem.Error{Field: "prefix", What: "The keys were not deleted", Why: err.Error(),
-			Next: "They were removed from the state, because the cluster is not protected from deletion. If it is not destroyed now, they still exist when it runs again."}))
-	default:
-		p := problem.From("The keys could not be deleted", err, "")
-		p.Next = strings.TrimSpace(p.Next + " To stop managing them, remove the resource from the state: terraform state rm.")
-		resp.Diagnostics.Append(diags.Error(p))
-	}
+	keys.Destroy(ctx, r.env, m.scope(), m.held(shown), &resp.Diagnostics)
 }
 
-// partitionImport starts an import ID that names a partition: partition=NAME:ID.
-const partitionImport = "partition="
+// writeOnlyImport starts the ID of an import that must not read the values into the state.
+const writeOnlyImport = "write-only:"
 
 // ImportState implements resource.ResourceWithImportState.
 func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse) {
 	const failed = "The prefix cannot be imported"
-	partition, text := defaultPartition, req.ID
-	if rest, ok := strings.CutPrefix(text, partitionImport); ok {
+	partition := defaultPartition
+	text, writeOnly := strings.CutPrefix(req.ID, writeOnlyImport)
+	if rest, ok := strings.CutPrefix(text, keys.PartitionImport); ok {
 		partition, text, _ = strings.Cut(rest, ":")
 	}
 	id, err := env.ParseImportID(text, "prefix")
@@ -219,18 +199,21 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 		return
 	}
 	m := model{Prefix: types.StringValue(id.Name), Values: types.MapNull(types.StringType)}
+	if writeOnly {
+		m.Values = types.MapValueMust(types.StringType, nil)
+	}
 	m.Partition = types.StringValue(partition)
 	m.Location, m.Endpoints = r.env.ImportedTarget(ctx, id)
 	if !m.target().Direct() {
 		cluster, err := r.env.Reach(ctx, id.Location, "")
 		if err != nil {
-			resp.Diagnostics.Append(diags.Error(problem.From(failed, err, "Nothing was changed.")))
+			resp.Diagnostics.Append(diags.Error(problem.From(failed, err, "It was not added to the state.")))
 			return
 		}
 		m.ClusterID = types.StringValue(cluster.ID)
 	}
-	if err := r.withKeys(ctx, &m, func(*api.Client, []api.KVPair) error { return nil }); err != nil { // a refresh would only warn
-		resp.Diagnostics.Append(diags.Error(problem.From(failed, err, "Nothing was changed.")))
+	if _, err := r.fetch(ctx, &m); err != nil { // a refresh would only warn
+		resp.Diagnostics.Append(diags.Error(problem.From(failed, err, "It was not added to the state.")))
 		return
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)

@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/keys"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/kvdata"
 )
 
@@ -63,11 +64,12 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 		resp.RequiresReplace = !req.StateValue.IsNull() && !req.ConfigValue.IsNull()
 	}
 	resp.Schema = schema.Schema{
-		MarkdownDescription: "All keys with a prefix. **A key that another client adds there appears in the plan, and the apply deletes it.** " +
-			"Creating the resource fails if the prefix has keys, unless it adopts them after a restore or a lost state. Import it instead.\n\n" +
+		MarkdownDescription: "All keys with a prefix. **A key that another client adds there appears in the plan, by name only, and the apply deletes it.** " +
+			"No other resource may manage a key below the prefix. Creating the resource fails unless all existing keys are declared with the values that they have: " +
+			"see [Moving keys and ACL objects](../index.md#moving-keys-and-acl-objects).\n\n" +
 			"Only changed keys are written, in transactions of up to 128 keys and 512 KiB of JSON. A larger change is not atomic. " +
 			"If a key changes between plan and apply, the apply fails instead of overwriting or deleting it. " +
-			"The replacement of a tainted resource does not notice that for binary values.",
+			"The replacement of a tainted resource does not notice that for binary values and undeclared keys.",
 		Attributes: map[string]schema.Attribute{
 			"location": schema.StringAttribute{
 				Optional: true, MarkdownDescription: env.TargetText,
@@ -104,7 +106,11 @@ func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConf
 		return
 	}
 	for key, value := range m.values() {
-		if value == binaryValue { // as in generated configuration
+		switch value { // as in generated configuration
+		case undeclaredValue:
+			resp.Diagnostics.AddAttributeError(path.Root("values"), "A value is missing",
+				fmt.Sprintf("%q has the text that plans show in place of a value.\n\nSet its value, or omit it to delete the key.", key))
+		case binaryValue:
 			resp.Diagnostics.AddAttributeError(path.Root("values"), "A value is not text",
 				fmt.Sprintf("%q has data that Terraform cannot represent.\n\nReplace the value, or use holdfast_kv with value_base64 instead of this resource.", key))
 		}
@@ -126,8 +132,8 @@ func oversized(values map[string]string) string {
 		}
 		total += len(value)
 	}
-	if len(values) > kvdata.MaxKeys || total > kvdata.MaxBytes {
-		return fmt.Sprintf("It has %d keys and %d bytes, and the limits are %d and %d.\n\nUse several prefixes.", len(values), total, kvdata.MaxKeys, kvdata.MaxBytes)
+	if len(values) > keys.MaxKeys || total > keys.MaxBytes {
+		return fmt.Sprintf("It has %d keys and %d bytes, and the limits are %d and %d.\n\nUse several prefixes.", len(values), total, keys.MaxKeys, keys.MaxBytes)
 	}
 	return ""
 }

@@ -12,8 +12,13 @@ import (
 
 // Terraform holds only normalized Unicode, but other clients may write any bytes.
 
-// binaryValue stands for a value that the state cannot hold. It is never written, although ignore_changes can put it into a plan.
-const binaryValue = "(binary or unnormalized data)"
+// Placeholders stand for values that the state lacks. They are never written, although ignore_changes can put them into a plan.
+const (
+	binaryValue     = "(binary or unnormalized data)"
+	undeclaredValue = "(not declared by this resource)"
+)
+
+func isPlaceholder(value string) bool { return value == binaryValue || value == undeclaredValue }
 
 func isText(s string) bool { return utf8.ValidString(s) && norm.NFC.IsNormalString(s) }
 

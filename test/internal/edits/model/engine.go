@@ -112,7 +112,7 @@ func (m *machine) serveEngine(w http.ResponseWriter, r *http.Request) {
 		if response != nil {
 			_ = json.NewEncoder(w).Encode(response) // into a buffer
 		}
-		if r.Method != http.MethodGet && status == http.StatusOK && !isAboutKeys(r) { // a key whose creation is killed needs an import
+		if r.Method != http.MethodGet && status == http.StatusOK && !isAboutKeys(r) { // the next apply would adopt the key with a write, which rule 8 forbids
 			m.w.acted()
 		}
 	})

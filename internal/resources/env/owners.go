@@ -1,0 +1,118 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package env
+
+import (
+	"cmp"
+	"context"
+	"crypto/rand"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/ownership"
+)
+
+// LookupTimeout limits a request that a plan can do without.
+const LookupTimeout = 10 * time.Second
+
+// route describes how a target is reached. It is empty while that is unknown.
+func (t Target) route() string {
+	if t.Location.IsUnknown() || t.Endpoints.IsUnknown() {
+		return ""
+	}
+	if !t.Direct() {
+		l, _ := LocationOf(t.Local, t.Location) // the attributes are validated
+		return "location " + l.String()
+	}
+	for _, address := range t.Endpoints.Elements() {
+		if address.IsUnknown() {
+			return ""
+		}
+	}
+	return "endpoints " + strings.Join(Addresses(t.Endpoints), ",")
+}
+
+// Known reports whether a plan can send requests to the target.
+func (t Target) Known() bool { return !t.ClusterID.IsUnknown() && t.route() != "" }
+
+// ClusterOf returns the ID of a target's cluster, so that resources recognize each other by whichever route they use. Without
+// a cluster_id, it asks the cluster once for each route. The route stands for a cluster that does not respond or does not
+// exist yet. The result is empty if the route is unknown too.
+func (e *Env) ClusterOf(ctx context.Context, t Target) string {
+	if id := t.ClusterID.ValueString(); id != "" {
+		return id
+	}
+	route := t.route()
+	if !t.Known() {
+		return route
+	}
+	stored, _ := e.Adopted.ids.LoadOrStore(route, sync.OnceValue(func() string {
+		ctx, cancel := context.WithTimeout(ctx, LookupTimeout)
+		defer cancel()
+		c, err := e.Connect(ctx, t)
+		if err != nil || c.ClusterID != "" {
+			return cmp.Or(c.ClusterID, route)
+		}
+		node, err := c.Stores(ctx)
+		if err != nil || node.ClusterID == "" {
+			return route
+		}
+		return node.ClusterID
+	}))
+	lookUp, _ := stored.(func() string)
+	return lookUp()
+}
+
+// ClustersOf is ClusterOf for a resource's state and its configuration, either of which may be nil. Only a change of cluster_id
+// replaces a resource, so any other change leaves it in its cluster.
+func (e *Env) ClustersOf(ctx context.Context, state, config *Target) (before, after string) {
+	if config != nil {
+		after = e.ClusterOf(ctx, *config)
+	}
+	if state == nil {
+		return "", after
+	}
+	differs := func(a, b types.String) bool { return !a.IsNull() && !b.IsNull() && !a.Equal(b) }
+	if config == nil || differs(state.ClusterID, config.ClusterID) {
+		return e.ClusterOf(ctx, *state), after
+	}
+	if after == "" {
+		after = e.ClusterOf(ctx, *state)
+	}
+	return after, after
+}
+
+// ownerKey is a private state key. Terraform plans a replacement twice, and passes the second call only the private state of
+// the first. A value from an earlier run means nothing.
+const ownerKey = "owner"
+
+// EnterIntent enters the plan of a resource into the ledger, and reports a conflict with another resource. It returns false if
+// the plan is refused. It must be called when the planned values are final.
+func (e *Env) EnterIntent(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse, in ownership.Intent) bool {
+	if req.Plan.Raw.IsNull() && e.Adopted.applying.Load() { // with create_before_destroy, the old instance is planned after its successor exists
+		return true
+	}
+	owner, ds := req.Private.GetKey(ctx, ownerKey)
+	resp.Diagnostics.Append(ds...)
+	if !req.State.Raw.IsNull() || !e.Adopted.plans.Knows(string(owner)) {
+		owner = []byte(strconv.Quote(rand.Text()))
+	}
+	resp.Diagnostics.Append(resp.Private.SetKey(ctx, ownerKey, owner)...)
+	in.Changes = !resp.Plan.Raw.Equal(req.State.Raw)
+	switch conflict := e.Adopted.plans.Enter(string(owner), in); conflict.Reason {
+	case ownership.None:
+	case ownership.SharedIdle: // earlier releases accepted this
+		resp.Diagnostics.Append(diags.Warning(conflict.Problem()))
+	default:
+		resp.Diagnostics.Append(diags.Error(conflict.Problem()))
+		return false
+	}
+	return true
+}

@@ -1,0 +1,72 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package keys
+
+import (
+	"testing"
+
+	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+func TestJudge(t *testing.T) {
+	pair := api.KVPair{Key: "k", Value: []byte("old"), Flags: 7, ModifyIndex: 2}
+	had := func(h Held) map[string]Held { return map[string]Held{"k": h} }
+	want := func(v Value) map[string]Value { return map[string]Value{"k": v} }
+	shown, stale := had(Held{Index: 2, Data: pair.Value}), had(Held{Index: 1, Data: []byte("older")})
+	same, other := want(Value{Data: pair.Value}), want(Value{Data: []byte("new")})
+	none, nothing := map[string]Held{}, map[string]Value{}
+	prefix := Scope{Prefix: true}
+	for name, tc := range map[string]struct {
+		Change
+		// restored is the verdict if the key is unchanged since a restore.
+		verdict, restored verdict
+	}{
+		"unchanged":                       {Change{Had: shown, Want: same}, untouched, untouched},
+		"changed":                         {Change{Had: shown, Want: other}, write, write},
+		"changed, but written meanwhile":  {Change{Had: stale, Want: other}, refuse, overwrite},
+		"written meanwhile as configured": {Change{Had: stale, Want: same}, untouched, untouched},
+		"added, but written meanwhile":    {Change{Had: none, Want: other}, refuse, overwrite},
+		"newly declared":                  {Change{Had: had(Held{Index: 2, Hidden: true, Undeclared: true}), Want: same}, adopt, adopt},
+		"ignored":                         {Change{Had: stale, Want: want(Value{Keep: true})}, untouched, untouched},
+		"never shown":                     {Change{Had: none, Want: nothing}, untouched, untouched},
+		"only the flags change":           {Change{Had: shown, Want: want(Value{Keep: true, Flags: new(uint64)})}, write, write},
+		"kept, but written meanwhile":     {Change{Had: stale, Want: want(Value{Keep: true, Flags: &pair.Flags})}, refuse, overwrite},
+		"removed":                         {Change{Had: shown, Want: nothing}, remove, remove},
+		"removed, but written meanwhile":  {Change{Had: stale, Want: nothing}, refuse, refuse},
+
+		"created with its value":    {Change{Want: same}, adopt, adopt},
+		"created with other flags":  {Change{Want: want(Value{Data: pair.Value, Flags: new(uint64)})}, refuse, overwrite},
+		"created with an unknown":   {Change{Want: want(Value{Data: pair.Value, Unknown: true})}, refuse, overwrite},
+		"created without declaring": {Change{Want: nothing}, refuse, untouched},
+
+		"destroyed":                        {Change{Had: shown}, remove, remove},
+		"destroyed, but written meanwhile": {Change{Had: stale}, refuse, refuse},
+		"destroyed after an adoption":      {Change{Had: had(Held{Index: 1, Data: pair.Value})}, relinquish, relinquish},
+		"write-only and written meanwhile": {Change{Had: had(Held{Index: 1, Hidden: true})}, relinquish, relinquish},
+		"undeclared and written meanwhile": {Change{Scope: prefix, Had: had(Held{Index: 1, Hidden: true})}, refuse, refuse},
+		"tainted":                          {Change{Scope: prefix, Had: had(Held{Data: pair.Value})}, remove, remove},
+		"tainted and undeclared":           {Change{Scope: prefix, Had: had(Held{Hidden: true})}, remove, remove},
+		"tainted, but written in between":  {Change{Scope: prefix, Had: had(Held{Data: []byte("older")})}, refuse, refuse},
+	} {
+		if got := tc.judge(pair, nil); got != tc.verdict {
+			t.Errorf("%s: got the verdict %d, want %d", name, got, tc.verdict)
+		}
+		if got := tc.judge(pair, &api.Restored{Indexes: map[string]uint64{"": 2}}); got != tc.restored {
+			t.Errorf("%s, after a restore: got the verdict %d, want %d", name, got, tc.restored)
+		}
+	}
+}
+
+// A prefix keeps the flags of its keys, never writes a placeholder, and deletes last.
+func TestDecide(t *testing.T) {
+	c := Change{Scope: Scope{Prefix: true}, Had: map[string]Held{"a": {Index: 1}, "b": {Index: 2}, "gone": {Index: 1}},
+		Want: map[string]Value{"b": {Data: []byte("new")}, "c": {}, "gone": {Keep: true}}}
+	got, err := c.decide([]api.KVPair{{Key: "a", ModifyIndex: 1}, {Key: "b", Flags: 7, ModifyIndex: 2}}, nil)
+	want := []api.TxnOp{{Verb: api.VerbCAS, Key: "b", Value: []byte("new"), Flags: 7, Index: 2}, {Verb: api.VerbCAS, Key: "c"}, {Verb: api.VerbDeleteCAS, Key: "a", Index: 1}}
+	if diff := cmp.Diff(want, got.ops); diff != "" || err != nil {
+		t.Error(diff, err)
+	}
+}

@@ -1,0 +1,64 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package kvprefix
+
+import (
+	"fmt"
+	"maps"
+	"strings"
+	"testing"
+
+	"github.com/hashicorp/terraform-plugin-framework/attr"
+	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/keys"
+)
+
+func TestOversized(t *testing.T) {
+	for _, tc := range []struct {
+		keys, keyBytes, valueBytes int
+		refused                    bool
+	}{
+		{keys.MaxKeys, maxKey, 0, false}, {keys.MaxKeys + 1, 9, 0, true}, {1, maxKey + 1, 0, true},
+		{keys.MaxBytes / maxValue, 9, maxValue, false}, {keys.MaxBytes/maxValue + 1, 9, maxValue, true}, {1, 9, maxValue + 1, true},
+	} {
+		values := map[string]string{}
+		for i := range tc.keys {
+			values[fmt.Sprintf("%0*d", tc.keyBytes, i)] = strings.Repeat("v", tc.valueBytes)
+		}
+		if why := oversized(values); (why != "") != tc.refused {
+			t.Errorf("%+v: %q", tc, why)
+		}
+	}
+}
+
+// After an import, every key is held with its version, and is wanted with its value or as it is.
+func TestShownKeysAreUnchanged(t *testing.T) {
+	var current []api.KVPair
+	for _, text := range []string{"", "a", `"a"`, "\u00e9", "e\u0301", `"e\u0301"`, "\xff"} {
+		current = append(current, api.KVPair{Key: "p/" + text, Value: []byte(text), ModifyIndex: 1})
+	}
+	m := model{Prefix: types.StringValue("p/")}
+	shown := m.show(current)
+	held, want := m.held(shown), m.want()
+	for _, pair := range current {
+		had, wanted := held[pair.Key], want[pair.Key]
+		if had.Index != 1 || had.Undeclared || had.Hidden != wanted.Keep || !wanted.Keep && string(wanted.Data) != string(pair.Value) {
+			t.Errorf("%q is held as %+v, and wanted as %+v", pair.Key, had, wanted)
+		}
+	}
+}
+
+// A refresh shows the drift of a declared key, and only the name of any other, however often it is repeated. It fails if show
+// copies the value of every key that the model has.
+func TestUndeclaredValuesStayHidden(t *testing.T) {
+	m := model{Prefix: types.StringValue("p/"), Values: types.MapValueMust(types.StringType, map[string]attr.Value{"own": types.StringValue("old")})}
+	for range 2 {
+		m.show([]api.KVPair{{Key: "p/own", Value: []byte("new")}, {Key: "p/other", Value: []byte("secret")}})
+		if got, want := m.values(), map[string]string{"p/own": "new", "p/other": undeclaredValue}; !maps.Equal(got, want) {
+			t.Errorf("got %v, want %v", got, want)
+		}
+	}
+}
