@@ -209,14 +209,21 @@ ACC_LONG  = $(call suite,testacc-long,./internal/provider)
 testacc: build deps deps-tests terraform $(BIN)/testreport ## acceptance tests with a real terraform
 	@$(ACC) -timeout 50m -parallel $(JOBS) -run '^TestAcc[A-Z]' -skip '$(ACC_SKIP)' ./internal/provider | $(REPORT)
 
-testacc-main: ACC_SKIP = $(ACC_SHORT)|$(ACC_LONG)|$(call suite,testkilled-local,./internal/provider)
-testacc-main: testacc ## the acceptance tests except those of testacc-short, testacc-long and testkilled
+testacc-main: ACC_SKIP = $(ACC_SHORT)|$(ACC_LONG)|$(call suite,testkilled-local,./internal/provider)|$(call suite,testrefactor,./internal/provider)
+testacc-main: testacc ## the acceptance tests except those of testacc-short, testacc-long, testkilled and testrefactor
 
 testacc-long: build deps terraform $(BIN)/testreport ## the acceptance tests of variations, and of applies that fail or are interrupted
 	@HOLDFAST_LONG=1 $(ACC) -parallel $(JOBS) -run '$(call suite,testacc-long,./internal/provider,3)' ./internal/provider | $(REPORT)
 
 testacc-short: build terraform $(BIN)/testreport ## one acceptance test: create, use, update and destroy a cluster
 	@$(ACC) -run '$(ACC_SHORT)' ./internal/provider | $(REPORT)
+
+.PHONY: testrefactor
+REFACTOR = TF_ACC=1 $(TEST) -timeout 60m -count=1 -parallel $(JOBS) ./internal/provider -run '$(call suite,testrefactor,./internal/provider)' \
+  -refactor.seed $(or $(SEED),$(if $(SAMPLED),$(SAMPLE),1)) -refactor.seeds $(or $(SEEDS),$(if $(SAMPLED),2,12))
+testrefactor: build deps $(BIN)/testreport ## random refactorings of keys and ACL objects, with Terraform and with OpenTofu (SEED=1 SEEDS=12)
+	@terraform=$$($(FIND_TERRAFORM)); tofu=$$($(FIND_OPENTOFU)); \
+	  for program in "$$terraform" "$$tofu"; do TF_ACC_TERRAFORM_PATH=$$program $(REFACTOR) | $(REPORT) || exit; done
 
 .PHONY: testclients
 testclients: deps-tests terraform $(BIN)/testreport ## test with Consul clients: the Go API, Terraform's backend, consul-template, Patroni

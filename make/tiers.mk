@@ -19,7 +19,7 @@ suite-plain         := testsearches testedits fuzz race-quick race-long unit-mod
 suite-simulator     := testsim testclusters soak
 suite-processes     := testacc-main testacc-long testkilled-local teststartup testoutage testbaddisk-processes fault
 suite-machines      := testrun-gce testgce testkilled-gce testedits-terraform
-suite-programs      := testconsul testoperations testdocs testundo monitoring
+suite-programs      := testconsul testoperations testdocs testundo testrefactor monitoring
 suite-release-files := testupgrade testimage
 
 NIGHTLY_TARGETS = $(foreach name,$(or $(SUITES),$(NIGHTLY_SUITES)),$(if $(filter $(name),$(NIGHTLY_SUITES)),$($(name)),$(name)))
