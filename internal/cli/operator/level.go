@@ -5,6 +5,7 @@ package operator
 
 import (
 	"context"
+	"encoding/json"
 	"flag"
 	"fmt"
 	"io"
@@ -47,24 +48,53 @@ starts at the newest level.
 
 // levels returns the level of each partition. If raise is set, it first raises them.
 func levels(ctx context.Context, c *api.Client, raise bool) (map[string]api.Level, error) {
-	stores, err := c.Stores(ctx)
+	partitions, err := partitionsOf(ctx, c)
 	if err != nil {
 		return nil, err
 	}
 	all := map[string]api.Level{}
-	for _, s := range stores.Stores {
-		for _, p := range s.Partitions {
-			if raise {
-				if err := c.RaiseLevel(ctx, p.Name); err != nil {
-					return nil, fmt.Errorf("raising the level of the partition %s: %w", p.Name, err)
-				}
+	for _, name := range partitions {
+		if raise {
+			if err := c.RaiseLevel(ctx, name); err != nil {
+				return nil, fmt.Errorf("raising the level of the partition %s: %w", name, err)
 			}
-			if all[p.Name], err = c.Level(ctx, p.Name); err != nil {
-				return nil, err
-			}
+		}
+		if all[name], err = c.Level(ctx, name); err != nil {
+			return nil, err
 		}
 	}
 	return all, nil
+}
+
+// partitionsOf returns the names of the cluster's partitions. A client node has none itself, and asks a server.
+func partitionsOf(ctx context.Context, c *api.Client) (names []string, err error) {
+	node, err := c.Stores(ctx)
+	if err != nil {
+		return nil, err
+	}
+	for _, p := range node.Partitions() {
+		names = append(names, p.Name)
+	}
+	if len(names) > 0 {
+		return names, nil
+	}
+	document, err := c.ClusterStatus(ctx)
+	if err != nil {
+		return nil, err
+	}
+	var cluster survey
+	if err := json.Unmarshal(document, &cluster); err != nil {
+		return nil, err
+	}
+	if len(cluster.Leaders) == 0 {
+		return nil, notAServer(node.Node)
+	}
+	return slices.Sorted(maps.Keys(cluster.Leaders)), nil
+}
+
+// notAServer is the refusal of a command that needs a server's own view of the partitions.
+func notAServer(node string) error {
+	return command.Refuse("node "+node+" is a client node, or has not joined a cluster yet", "Specify a server of the cluster with -http-addr.")
 }
 
 func printLevels(out io.Writer, all map[string]api.Level) error {

@@ -74,6 +74,9 @@ func (r *recovery) run(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if len(node.Stores) == 0 {
+		return notAServer(node.Node)
+	}
 	found := false
 	for _, s := range node.Stores {
 		for _, p := range s.Partitions {

@@ -148,6 +148,8 @@ func checkRemainingCluster(s api.NodeStores, id store.Identity) (remainingCluste
 	switch {
 	case s.Node == node:
 		return remainingCluster{}, command.Refuse("node "+node+" responds at this address: its engine is running", "Specify another server with -http-addr.")
+	case len(s.Stores) == 0:
+		return remainingCluster{}, notAServer(s.Node)
 	case len(leaderless) > 0 || leader == "":
 		slices.Sort(leaderless)
 		return remainingCluster{}, command.Refuse("the other servers have no leader for "+strings.Join(leaderless, ", "), "Bring another server back first, or see `holdfast operator recover`.")
