@@ -39,9 +39,18 @@ func (s *machine) timeOfDay() time.Time { return time.Now().Add(time.Duration(s.
 func (s *machine) config(p *process) node.Config {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	cfg := s.listedConfigLocked(p)
+	if s.w.discovers() {
+		s.configureDiscoveryLocked(&cfg)
+	}
+	return cfg
+}
+
+// listedConfigLocked returns the configuration of a node that has a list of all servers.
+func (s *machine) listedConfigLocked(p *process) node.Config {
 	c, id := &s.w.config, s.identity()
 	cfg := node.Config{
-		Cluster: "test", ClusterID: clusterID, Node: id.name, NodeID: "node-" + id.name, Security: id.security,
+		Cluster: "test", ClusterID: clusterID, Node: id.name, NodeID: "node-" + id.name, Security: id.security, Version: s.version(),
 		AdvertiseAddress: s.address(), Network: p.port, ListenHTTP: p.port.Listen, TimeOfDay: s.timeOfDay,
 		Logger: &logger{Logger: hclog.NewNullLogger(), process: p},
 	}

@@ -8,7 +8,7 @@
 //	                                      ▲                              │
 //	                                      └── status, clients' records ──┘
 //
-// The disk sweep, the starts in any order and the random faults differ only in their schedules. A failing run prints its
+// The disk sweep, the starts in any order, the maintenance and the random faults differ only in their schedules. A failing run prints its
 // schedule, and a file in testdata keeps it. Goroutine scheduling and raft's timeouts do not follow a schedule, so a finding
 // may need several runs to recur.
 //
@@ -55,13 +55,21 @@
 //   - nothing that abandoned servers wrote is visible;
 //   - a recent scheduled backup exists, and all retained ones are intact.
 //
+// A cluster with discovery must also recover from maintenance without an operator, as Consul does (judge_applications.go):
+//
+//   - within two minutes, DNS on every node has exactly the current machines, a lock can be taken, and a watch is woken;
+//   - the servers are not healthy for more than 25 s before that;
+//   - autopilot's health has status 200, and lists exactly the current servers, with their addresses and versions;
+//   - a client node that starts finds a healthy majority within 25 s, whichever server is down.
+//
 // TestJudgeFinds and TestStallsAreFound show that lost writes, a lost server and a lack of progress are noticed.
 //
 // # What it does not show
 //
 // A paused process does no I/O but its timers keep running, so only real processes show how timers treat a pause. A clock
 // step changes the times that enter the log and the expiry of the history, but not the times of tokens, certificates,
-// backups or the timeline. After a cut in one direction the other keeps delivering, as through a proxy. Servers have a
-// configured list of each other, and clients cannot reach the ones that a recovery abandoned, or a copy. No host agent runs.
-// Package simdisk lists the limits of the disks.
+// backups or the timeline. After a cut in one direction the other keeps delivering, as through a proxy. Without discovery,
+// servers have a configured list of each other. Clients cannot reach the servers that a recovery abandoned, or a copy. An
+// upgrade changes the version that a node reports, but not its code. No host agent runs. Package simdisk lists the limits
+// of the disks.
 package sim

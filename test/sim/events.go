@@ -95,6 +95,14 @@ func (w *world) act(e schedule.Event, on []*machine) {
 		w.returnLost(e.Count)
 	case schedule.Replace:
 		w.replaceLost()
+	case schedule.Retire:
+		w.retire(e)
+	case schedule.Rebuild:
+		w.rebuild()
+	case schedule.Upgrade:
+		w.upgrade(on)
+	case schedule.JoinByScript:
+		each((*machine).joinByScript)
 	default:
 		w.Fail("the simulator lacks the verb %s", e.Verb)
 	}

@@ -30,8 +30,10 @@ func (w *world) judgeExit(s *machine, err error) {
 	ofDisk := slices.ContainsFunc(diskErrors, func(cause error) bool { return errors.Is(err, cause) })
 	// A start may time out, and only a restart frees a journal that fits on neither disk.
 	couldWait := s.running() != nil && ofDisk && !strings.Contains(err.Error(), "does not fit on the disk")
-	fixedAddresses := !w.config.Locate && len(w.config.Expect) == 0
+	fixedAddresses := !w.config.Locate && len(w.config.Expect) == 0 && !w.discovers()
 	switch {
+	case errors.Is(err, node.ErrRebuilt) && s.mayFollow.Swap(false):
+		w.Count("client nodes that followed a rebuilt cluster")
 	case fixedAddresses && s == s.identity() && !s.wasPaused.Load() && errors.Is(err, node.ErrCopy):
 		w.Fail("a copy has displaced %s, which runs at its configured address and was never paused: %v", s.name, err)
 	case s.identity().copied.Load() && errors.Is(err, node.ErrCopy):

@@ -110,18 +110,27 @@ func (w *world) readStale(ctx context.Context, s *machine) error {
 
 // resolve looks a service up. Whether the name exists depends on the workload and the ACLs, but either answer needs the catalog.
 func (w *world) resolve(ctx context.Context, s *machine) error {
-	conn, err := w.endpoint(s.name).DialContext(ctx, "tcp", dnsAddress)
+	reply, err := w.lookUp(ctx, s, "consul")
 	if err != nil {
-		return fmt.Errorf("DNS: %w", err)
-	}
-	defer conn.Close()
-	query := new(dns.Msg).SetQuestion("consul.service.consul.", dns.TypeA)
-	reply, _, err := (&dns.Client{Timeout: time.Minute}).ExchangeWithConnContext(ctx, query, &dns.Conn{Conn: conn})
-	if err != nil {
-		return fmt.Errorf("DNS: %w", err)
+		return err
 	}
 	if reply.Rcode != dns.RcodeSuccess && reply.Rcode != dns.RcodeNameError {
 		return fmt.Errorf("DNS responds with %s", dns.RcodeToString[reply.Rcode])
 	}
 	return nil
+}
+
+// lookUp queries the DNS of a node for the addresses of a service.
+func (w *world) lookUp(ctx context.Context, s *machine, service string) (*dns.Msg, error) {
+	conn, err := w.endpoint(s.name).DialContext(ctx, "tcp", dnsAddress)
+	if err != nil {
+		return nil, fmt.Errorf("DNS: %w", err)
+	}
+	defer conn.Close()
+	query := new(dns.Msg).SetQuestion(service+".service.consul.", dns.TypeA)
+	reply, _, err := (&dns.Client{Timeout: time.Minute}).ExchangeWithConnContext(ctx, query, &dns.Conn{Conn: conn})
+	if err != nil {
+		return nil, fmt.Errorf("DNS: %w", err)
+	}
+	return reply, nil
 }

@@ -39,6 +39,9 @@ type machine struct {
 	wasPaused  atomic.Bool             // a copy may have taken its place meanwhile
 	copied     atomic.Bool             // a copy of it has been started, so it may have to yield
 	clockError atomic.Int64            // in nanoseconds, by which its time of day is ahead
+	upgrades   atomic.Int64            // how often it has got a new version
+	mayFollow  atomic.Bool             // the servers were rebuilt, so this client node may restart once
+	watched    atomic.Pointer[string]  // the last value that its application's watch has delivered
 	// onSnapshot is called once, after a snapshot is stored and before raft truncates the log or restores from it.
 	onSnapshot atomic.Pointer[func(partition string)]
 
@@ -48,6 +51,8 @@ type machine struct {
 		busy       bool           // a process uses the disks, even if it is dead
 		outages    []func()       // the ends of the faults that schedule.Start ends
 		list       []node.Server  // in its configuration file
+		join       []string       // with discovery, the addresses in the file that its process has read
+		scripted   bool           // a script replaces those
 		stores     int            // number of times the stores were created
 		prepare    []func() error // changes to its directory before the next start
 		down       int            // number of faults that keep it down
@@ -98,6 +103,9 @@ func (s *machine) formatLocked() (err error) {
 		id := store.Identity{
 			Cluster: "test", ClusterID: clusterID, Node: s.name, NodeID: "node-" + s.name,
 			StoreID: fmt.Sprintf("store-%s-%s-%d", s.name, p, s.mu.stores),
+		}
+		if s.w.discovers() {
+			id.ClusterID = ""
 		}
 		dir := s.storeDir(p)
 		err = errors.Join(err, s.disks.Of(dir).Bypass(func() error { return store.Create(dir, id) }))
@@ -151,7 +159,7 @@ func (s *machine) reload(list []node.Server) {
 }
 
 func (s *machine) reloadLocked() {
-	if n, ok := s.mu.now.program.(*node.Node); ok {
+	if n, ok := s.mu.now.program.(*node.Node); ok && !s.w.discovers() {
 		if err := n.SetServers(s.mu.list); err != nil {
 			s.w.Fail("%s: %v", s.name, err)
 		}

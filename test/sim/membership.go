@@ -111,6 +111,10 @@ func (w *world) settle() {
 			w.await(s.name+" is removed", convergeTime, func(ctx context.Context) error { return w.remove(ctx, s) })
 		}
 	}
+	if w.discovers() {
+		w.awaitApplications()
+		w.awaitAutopilot()
+	}
 	w.awaitWrites(w.nodes())
 	w.awaitMembers(w.members())
 	w.judgeFleetSettles()

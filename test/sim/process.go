@@ -78,6 +78,9 @@ func (s *machine) start(p *process) (program, error) {
 	if s.isClient() {
 		return node.StartClient(s.config(p), s.dataDir())
 	}
+	if s.w.discovers() {
+		return s.discover(p, s.config(p))
+	}
 	return node.Start(p.life, s.config(p))
 }
 
@@ -171,6 +174,7 @@ func (s *machine) run() {
 		return
 	}
 	defer s.attachDisks()
+	s.startApplications(p)
 	n, err := s.start(p)
 	if err == nil {
 		defer s.shutDownDead(n)
@@ -179,7 +183,7 @@ func (s *machine) run() {
 	if p.killed() {
 		return
 	}
-	if err != nil {
+	if err != nil && !errors.Is(err, errStoppedWhilePending) {
 		s.w.Note("%s: the engine exited: %v", s.name, err)
 		s.w.judgeExit(s, err)
 		s.lastExit.Store(&err)
@@ -200,7 +204,7 @@ func (s *machine) serve(p *process, n program) (err error) {
 		s.stop(p, n, leave)
 	case <-n.Done():
 		err = n.Wait()
-		if errors.Is(err, vfs.ErrCorrupt) { // as in package daemon
+		if errors.Is(err, vfs.ErrCorrupt) || errors.Is(err, node.ErrRebuilt) { // as in package daemon
 			s.setProgram(p, nil)
 			s.stop(p, n, false)
 		}

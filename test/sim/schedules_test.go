@@ -141,6 +141,24 @@ func TestStarts(t *testing.T) {
 	}
 }
 
+// TestOperations maintains clusters that are configured as for Consul. By default, it takes each kind of step once. It fails
+// if a client node forgets its servers or never follows a rebuilt cluster, and if Node.presence never reports a server as gone.
+func TestOperations(t *testing.T) {
+	all := generate.EveryOperation(1)
+	if sweep := sample.Read(t); sweep.Extent != sample.Default {
+		for seed := range uint64(150) {
+			all = append(all, generate.Operations(sweep.Seed+seed, 5))
+		}
+		all = sample.Draw(sweep, 25, all)
+	}
+	for i, s := range all {
+		t.Run(fmt.Sprint(i), func(t *testing.T) {
+			t.Parallel()
+			mustHold(t, s)
+		})
+	}
+}
+
 // TestPhases runs one random schedule for each kind of phase.
 func TestPhases(t *testing.T) {
 	for i, phase := range generate.Phases() {

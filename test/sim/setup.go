@@ -85,7 +85,7 @@ func (w *world) setUp() {
 	if w.config.AlwaysHedge {
 		set(kv.SettingHedge, "0s")
 	}
-	if !w.config.ACLs {
+	if !w.config.ACLs || w.discovers() { // the files enable them
 		return
 	}
 	set("acl.enabled", "true")

@@ -43,6 +43,8 @@ type world struct {
 	recovered func()         // resumes the clients after a recovery
 	tasks     sync.WaitGroup // background work of faults
 
+	applications sync.WaitGroup // each ends with a process
+
 	state struct {
 		sync.Mutex
 		members   []*machine           // the servers in the configuration files; replaced, never modified
@@ -94,6 +96,7 @@ const startInterval = 2 * time.Second
 
 // run starts and sets up the cluster, calls use, and ends all processes.
 func (w *world) run(use func()) {
+	defer w.applications.Wait()
 	var running sync.WaitGroup
 	defer running.Wait()
 	end := make(chan struct{})

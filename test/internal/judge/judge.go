@@ -132,6 +132,8 @@ func (j *Judge) Begin(e schedule.Event) (end func()) {
 		return nil
 	case schedule.Recover:
 		defer j.ForgetWrites()
+	case schedule.Rebuild: // its snapshot has the earlier ones
+		defer j.ForgetWritesSince(time.Now())
 	}
 	forget := j.observe(e)
 	lift := j.cluster.Begin(e)

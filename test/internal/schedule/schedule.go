@@ -67,6 +67,9 @@ type Cluster struct {
 	NoSettings   bool   `key:"no-settings"`    // not even the cluster settings with which tests save time are changed
 	Verify       bool   `key:"verify"`         // log verification
 
+	// Discovery configures the nodes as for Consul: they have empty disks, a service, and retry_join instead of a list of servers.
+	Discovery Discovery `key:"discovery"`
+
 	Locate  bool `key:"locate"` // servers search for one that has moved
 	Gossip  bool `key:"gossip"`
 	TLS     bool `key:"tls"`
@@ -86,6 +89,15 @@ type Cluster struct {
 	FullLoad bool   `key:"full-load"` // clients use every feature, and not only single keys
 	Seed     uint64 `key:"seed"`      // of the clients
 }
+
+// Discovery is what the nodes have in retry_join.
+type Discovery string
+
+// The kinds of discovery.
+const (
+	ByAddress Discovery = "addresses" // those of the servers when the node started; a client node has only the first
+	ByTag     Discovery = "tags"      // whichever machines are servers now
+)
 
 // Partitions returns the names of the partitions.
 func (c *Cluster) Partitions() []string {

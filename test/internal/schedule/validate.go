@@ -31,10 +31,14 @@ func newScope(c Cluster) (*scope, error) {
 	if c.NoSettings && (c.ExitIfQuorum || c.AlwaysHedge || c.ACLs || c.Scrub != 0) {
 		return nil, errors.New("exit-if-quorum, always-hedge, acls and scrub are settings, which no-settings excludes")
 	}
+	if c.Discovery != "" && (c.Locate || len(c.Expect) > 0 || c.TwoStores || c.Fleet > 0) {
+		return nil, errors.New("discovery excludes locate, expect, two-stores and fleet")
+	}
 	clients := ClientNames[:c.Clients]
 	s := &scope{cluster: c, names: slices.Concat(ServerNames, clients, Names{Leader, Servers, Nodes})}
 	return s, errors.Join(
 		oneOf("backend", []string{"", baddisk.WAL, baddisk.BoltDB}, c.Backend),
+		oneOf("discovery", []Discovery{"", ByAddress, ByTag}, c.Discovery),
 		oneOf("node", slices.Concat(ServerNames[:c.Servers], clients), c.Order...),
 	)
 }
@@ -46,6 +50,10 @@ func (s *scope) check(e Event) error {
 		return oneOf("label", s.labels, e.Label)
 	case e.Verb == Cast:
 		s.names = append(s.names, e.On...)
+	case slices.Contains(needDiscovery, e.Verb) && s.cluster.Discovery == "":
+		return fmt.Errorf("%s needs a cluster with discovery", e.Verb)
+	case e.Verb == Retire && (e.By == Pause || e.By == Isolate):
+		return errors.New("a server retires by kill, stop, leave or power-cut")
 	case e.Percent < 0 || e.Percent > 100:
 		return errors.New("a percentage is between 0 and 100")
 	case e.Calls == baddisk.Reads && e.Fault != baddisk.Stall && e.Fault != baddisk.Pauses:

@@ -71,6 +71,17 @@ const (
 	Replace      Verb = "replace"       // gives the abandoned servers empty stores
 )
 
+// These verbs are the maintenance of a cluster with Discovery. None of them tells the cluster what has happened.
+const (
+	Retire       Verb = "retire"         // ends a server for good, which then is a spare
+	Rebuild      Verb = "rebuild"        // saves a snapshot, destroys all servers, starts empty ones, and restores it
+	Upgrade      Verb = "upgrade"        // restarts nodes in turn with another version, and raises the format level
+	JoinByScript Verb = "join-by-script" // from their next start, nodes have no retry_join, and a script joins them
+)
+
+// needDiscovery are those verbs.
+var needDiscovery = []Verb{Retire, Rebuild, Upgrade, JoinByScript}
+
 // Outages are the verbs that make a node unavailable until Start.
 var Outages = []Verb{Kill, Stop, Leave, PowerCut, Pause, Isolate}
 
@@ -133,4 +144,9 @@ var verbs = map[Verb]syntax{
 	Recover:      {"on", "", "time"},
 	Return:       {"", "", "count"},
 	Replace:      {},
+
+	Retire:       {"on", "by", "loss seed"},
+	Rebuild:      {},
+	Upgrade:      {argument: "on"},
+	JoinByScript: {argument: "on"},
 }

@@ -13,7 +13,7 @@ import (
 
 // What a failing run prints must be the schedule that it ran.
 func TestSchedulesReadBack(t *testing.T) {
-	all := Starts(1)
+	all := append(Starts(1), EveryOperation(1)...)
 	for _, cell := range baddisk.Cells() {
 		all = append(all, Cell(cell))
 	}
@@ -25,7 +25,7 @@ func TestSchedulesReadBack(t *testing.T) {
 		if !reflect.DeepEqual(s, Random(seed, 4, "")) {
 			t.Fatalf("seed %d gives different schedules", seed)
 		}
-		all = append(all, s)
+		all = append(all, s, Operations(seed, 6))
 	}
 	for _, s := range all {
 		read, err := schedule.Parse(s.String())

@@ -45,6 +45,8 @@ type randomScript struct {
 	script
 	rnd     *rand.Rand
 	members names
+	// absences are the times for which maintenance takes a node away.
+	absences []time.Duration
 }
 
 // Random returns a random cluster under its full load, and a number of phases of about a minute each. They are of the given

@@ -1,0 +1,104 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package sim
+
+import (
+	"bytes"
+	"context"
+	"fmt"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
+)
+
+// retire ends servers for good. The cluster has to notice that itself.
+func (w *world) retire(e schedule.Event) {
+	for _, s := range w.machines(e.On) {
+		e.Verb = e.By
+		s.takeAway(e) // add ends the fault
+		s.awaitStopped()
+		w.setMembers(without(w.members(), s))
+	}
+}
+
+// rebuild replaces all servers by empty ones with the same names and addresses, and restores a snapshot there.
+func (w *world) rebuild() {
+	members := w.members()
+	var snapshot bytes.Buffer
+	saved := w.await("a snapshot is saved", convergeTime, func(ctx context.Context) error {
+		snapshot.Reset()
+		return members[0].api.SaveSnapshot(ctx, &snapshot, api.Read{})
+	})
+	if !saved {
+		return
+	}
+	defer w.load.Load().Recovering()()
+	start := down(members, (*machine).reset)
+	for _, s := range members {
+		s.awaitStopped()
+	}
+	w.forgetCluster()
+	start()
+	w.await("the snapshot is restored", convergeTime, func(ctx context.Context) error {
+		archive := bytes.NewReader(snapshot.Bytes())
+		return members[0].api.RestoreSnapshot(ctx, archive, archive.Size(), api.Restore{OtherCluster: true})
+	})
+	w.redirectClients()
+	w.awaitWrites(members)
+}
+
+// forgetCluster tells the judge that a new cluster may reuse the IDs and the terms of the old one.
+func (w *world) forgetCluster() {
+	for _, s := range w.all {
+		s.recoveries.Add(1)
+	}
+	for _, x := range w.clients() {
+		x.mayFollow.Store(true)
+	}
+	w.state.Lock()
+	defer w.state.Unlock()
+	clear(w.state.wiped)
+}
+
+// redirectClients restarts the client nodes whose retry_join names no current server, with a new file. They must not follow
+// a cluster that they would not accept after a restart.
+func (w *world) redirectClients() {
+	current := addressesOf(w.members())
+	for _, x := range w.clients() {
+		x.mu.Lock()
+		join := x.mu.join
+		x.mu.Unlock()
+		if len(join) > 0 && !slices.Contains(current, join[0]) {
+			w.Note("%s gets the address of a new server", x.name)
+			w.stopAndWait(x, (*machine).terminate)()
+		}
+	}
+}
+
+// upgrade restarts each node with the next version when autopilot is healthy, and then raises the format level. There is only
+// one binary, so the level stays the same, but each server has to report the one that it supports.
+func (w *world) upgrade(nodes []*machine) {
+	for _, s := range nodes {
+		start := w.stopAndWait(s, (*machine).terminate)
+		s.upgrades.Add(1)
+		start()
+		w.awaitWrites([]*machine{s})
+		w.awaitAutopilot()
+	}
+	for _, s := range w.members() {
+		w.await("the level can be raised through "+s.name, w.progressTime(), func(ctx context.Context) error {
+			level, err := s.api.Level(ctx, "")
+			if err != nil {
+				return err
+			}
+			if level.Known == 0 || len(level.Servers) != len(w.members()) {
+				return fmt.Errorf("the servers support the levels %v", level.Servers)
+			}
+			return s.api.RaiseLevel(ctx, "")
+		})
+	}
+}
+
+func (s *machine) version() string { return fmt.Sprint("0.6.", s.upgrades.Load()) }
