@@ -62,10 +62,15 @@ func (c *Cluster) awaitRestart(n interface {
 	}
 }
 
-// wantRejoined starts server a, and waits until it votes in its first cluster, and has kept the log of the second.
+// wantRejoined starts server a, and waits until it votes in its first cluster, and has kept the log of the second. It reloads the
+// list of one before the server has a log, and so fails if SetServers applies that list.
 func (c *Cluster) wantRejoined() {
 	c.tb.Helper()
-	c.Start("a")
+	c.Isolate("a", true)
+	if err := c.Start("a").SetServers(c.Config("a").Servers); err != nil {
+		c.tb.Fatal(err)
+	}
+	c.Isolate("a", false)
 	c.awaitResponse(c.Node("a"), "/v1/kv/k?raw&stale", "old")
 	Eventually(c.tb, "its vote", func() error {
 		if voters := c.voters("b"); !strings.Contains(voters, "a.") {
@@ -96,7 +101,7 @@ func denyingSeed(t *testing.T, id string) *Cluster {
 }
 
 // An emptied server rejoins if only it and its configuration have written, also after a restart. With TLS it refuses all callers, so
-// the test fails unless authenticate notes them. It also fails if a reload or a restart returns to the list of one.
+// the test fails unless authenticate notes them. A later restart must not return to the list of one.
 func TestEmptiedSeedRejoins(t *testing.T) {
 	t.Parallel()
 	for name, id := range map[string]string{"the same ID": clusterID, "another ID": secondClusterID} {
@@ -115,9 +120,7 @@ func TestEmptiedSeedRejoins(t *testing.T) {
 				c.awaitResponse(c.Node("b"), "/v1/catalog/service/web", `"Node":"a"`)
 
 				c.Stop("a")
-				if err := c.Start("a").SetServers(c.Config("a").Servers); err != nil {
-					t.Fatal(err)
-				}
+				c.Start("a")
 				c.Kill("c")
 				c.Put("b", "k", "needs the vote of a")
 			})
