@@ -148,3 +148,37 @@ func TestClientFollowsARebuiltCluster(t *testing.T) {
 		c.awaitResponse(c.Node("b"), "/v1/health/service/web?passing", `"Node":"k"`)
 	})
 }
+
+// The only server that a client node lists is gone for good, and the others are rebuilt. The test fails if successor ignores the
+// namesakes, and its second case also if the node then forgets their addresses.
+func TestClientFollowsItsRebuiltServers(t *testing.T) {
+	t.Parallel()
+	for name, running := range map[string]bool{"while it runs": true, "while it is off": false} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			virtual.Test(t, func(t *testing.T) {
+				c := New(t, Options{Configure: gossiping})
+				client := c.rebootableClient("k", "a")
+				Eventually(t, "the saved names", func() error {
+					known, err := os.ReadFile(filepath.Join(client.dir, "known-cluster.json"))
+					if err == nil && (!strings.Contains(string(known), `"b"`) || !strings.Contains(string(known), `"c"`)) {
+						return errors.New(string(known))
+					}
+					return err
+				})
+				if !running {
+					c.stopClient(client.Client)
+				}
+				c.Kill("a")
+				c.rebuild("b", "c")
+				if running {
+					c.awaitRestart(client)
+				}
+				client.reboot()
+				c.awaitResponse(client, "/v1/kv/k?raw", "new")
+				c.expectResponse(client, "PUT /v1/agent/service/register", `{"Name": "web"}`, http.StatusOK, "")
+				c.awaitResponse(c.Node("b"), "/v1/health/service/web?passing", `"Node":"k"`)
+			})
+		})
+	}
+}

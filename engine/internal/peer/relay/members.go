@@ -35,15 +35,15 @@ type Members struct {
 	Seeds func(context.Context) []string
 	// Gossiped returns the node names, by address, of the live nodes that claim to be servers.
 	Gossiped func() map[string]string
-	// OnChange, if set, is called after the list has changed. It must not block.
+	// OnChange, if set, is called after the list or its names have changed. It must not block.
 	OnChange func()
 
 	list        atomic.Pointer[[]string]
+	names       atomic.Pointer[map[string]string]
 	ready       atomic.Bool
 	reached     atomic.Bool               // some member responded at the last check
 	absentSince atomic.Pointer[time.Time] // nil if reached
-	names       map[string]string         // of the members, by address; used by Run only
-	trusted     map[string]bool           // by address that search has found; likewise
+	trusted     map[string]bool           // by address that search has found; used by Run only
 	changed     time.Time                 // when the list last changed; likewise
 }
 
@@ -51,6 +51,14 @@ type Members struct {
 func (m *Members) List() []string {
 	if list := m.list.Load(); list != nil {
 		return *list
+	}
+	return nil
+}
+
+// Names returns the members' names by address, as far as gossip has shown them. The caller must not change the map.
+func (m *Members) Names() map[string]string {
+	if names := m.names.Load(); names != nil {
+		return *names
 	}
 	return nil
 }
@@ -132,13 +140,17 @@ func (m *Members) learnNames() bool {
 	gossiped := sync.OnceValue(m.Gossiped) // it visits every node of the cluster
 	names := map[string]string{}
 	for _, address := range m.List() {
-		if name, ok := m.names[address]; ok {
+		if name, ok := m.Names()[address]; ok {
 			names[address] = name
 		} else if name, ok := gossiped()[address]; ok {
 			names[address] = name
 		}
 	}
-	m.names = names
+	changed := !maps.Equal(names, m.Names())
+	m.names.Store(&names)
+	if changed && m.OnChange != nil {
+		m.OnChange()
+	}
 	return len(names) == len(m.List())
 }
 
@@ -146,7 +158,7 @@ func (m *Members) learnNames() bool {
 func (m *Members) search(ctx context.Context) {
 	m.trusted = map[string]bool{}
 	for address, name := range m.Gossiped() {
-		m.trusted[address] = slices.ContainsFunc(m.List(), func(member string) bool { return m.names[member] == name })
+		m.trusted[address] = slices.ContainsFunc(m.List(), func(member string) bool { return m.Names()[member] == name })
 	}
 	lookup, cancel := context.WithTimeout(ctx, 2*searchInterval)
 	defer cancel()

@@ -86,6 +86,7 @@ type Client struct {
 	retry       chan struct{}          // from JoinCluster to run; depth 1; never closed
 	remembered  func() []string        // the members' addresses from before the start
 	known       knownCluster           // likewise, its cluster
+	replaced    atomic.Bool            // another cluster has replaced that one, possibly at the same addresses
 	refused     chan struct{}          // from dial to watchForRebuild; depth 1; never closed
 	listChanged chan struct{}          // from the relay to rememberServers; likewise
 

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 	"time"
@@ -17,7 +18,7 @@ import (
 
 // knownFile, in the node's directory, has the cluster that the node last belonged to:
 //
-//	{"version": 1, "cluster_id": "…", "servers": ["10.0.0.2:8300"], "configured": ["10.0.0.1:8300"]}
+//	{"version": 1, "cluster_id": "…", "servers": ["10.0.0.2:8300"], "names": {"10.0.0.2:8300": "b"}, "configured": ["10.0.0.1:8300"]}
 //
 // It is replaced atomically. A damaged file is treated as missing.
 const knownFile = "known-cluster.json"
@@ -30,6 +31,8 @@ type knownCluster struct {
 	ID      string `json:"cluster_id"`
 	// Servers is the raft configuration. The members of gossip cannot replace it, because any node can claim to be a server there.
 	Servers []string `json:"servers"`
+	// Names has the node names of those servers, by address.
+	Names map[string]string `json:"names,omitempty"`
 	// Configured are the addresses that the node's configuration gave when it found that cluster.
 	Configured []string `json:"configured"`
 }
@@ -79,8 +82,9 @@ func (c *Client) rememberServers(configured []string) {
 	saved := c.known
 	for {
 		var retry <-chan time.Time
-		now := knownCluster{ID: c.front.Mux().ClusterID(), Servers: c.servers.List(), Configured: configured}
+		now := knownCluster{ID: c.front.Mux().ClusterID(), Servers: c.servers.List(), Names: c.knownNames(), Configured: configured}
 		same := now.ID == saved.ID && slices.Equal(now.Servers, saved.Servers) && slices.Equal(now.Configured, saved.Configured)
+		same = same && maps.Equal(now.Names, saved.Names)
 		if len(now.Servers) > 0 && !same {
 			if err := now.write(c.cfg.Dir); err != nil {
 				c.log.Warn("cannot save the list of servers: after a restart, this node needs a server of retry_join", "error", err)
@@ -103,7 +107,7 @@ func (c *Client) rememberSuccessor(id string, configured []string) {
 	if c.cfg.Dir == "" {
 		return
 	}
-	next := knownCluster{ID: id, Servers: c.withKnownServers(nil), Configured: configured}
+	next := knownCluster{ID: id, Servers: c.withKnownServers(nil), Names: c.knownNames(), Configured: configured}
 	if err := next.write(c.cfg.Dir); err != nil {
 		c.log.Warn("cannot save the ID of the new cluster: the next start first looks for the former one", "error", err)
 	}

@@ -4,6 +4,7 @@
 package clientnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,8 +28,9 @@ import (
 
 // A node looks for its servers at the configured and the remembered addresses together, at its start and whenever it has lost
 // them. It stays with its cluster while any server of that cluster responds. Otherwise it follows the cluster at a configured
-// address, as after all servers were rebuilt from a backup. That cannot be undone, so a short outage is not enough. A running node
-// restarts for it, because its views, tokens and gossip all belong to the former cluster.
+// address, or the one that has the names and addresses of most of its servers, as after all of them were rebuilt from a backup.
+// That cannot be undone, so a short outage is not enough. A running node restarts for it, because its views, tokens and gossip all
+// belong to the former cluster.
 
 // errSecondCluster is the response of a server that has stopped serving a second cluster. That cluster will not return.
 var errSecondCluster = errors.New(contract.SecondClusterReason)
@@ -69,7 +71,7 @@ func (c *Client) seeds(ctx context.Context) []string { return c.withKnownServers
 // withKnownServers adds the servers that the node knows, or else remembers, to the configured addresses.
 func (c *Client) withKnownServers(configured []string) []string {
 	known := c.servers.List()
-	if len(known) == 0 && c.known.ID == c.front.Mux().ClusterID() {
+	if len(known) == 0 && (c.known.ID == c.front.Mux().ClusterID() || c.replaced.Load()) {
 		known = c.known.Servers
 	}
 	all := slices.Clone(configured)
@@ -79,6 +81,17 @@ func (c *Client) withKnownServers(configured []string) []string {
 		}
 	}
 	return all
+}
+
+// knownNames returns the names of the known servers by address. Until gossip shows one, the remembered name counts.
+func (c *Client) knownNames() map[string]string {
+	names := map[string]string{}
+	for _, address := range c.withKnownServers(nil) {
+		if name := cmp.Or(c.servers.Names()[address], c.known.Names[address]); name != "" {
+			names[address] = name
+		}
+	}
+	return names
 }
 
 // run identifies the cluster, joins its gossip, and tracks its servers until the node stops.
@@ -131,9 +144,10 @@ func (c *Client) identifyCluster() (seed string, configured []string, err error)
 		return seed, configured, err
 	}
 	if id, found := c.otherCluster(configured, c.withKnownServers(nil), time.Since(c.started)); found {
-		c.log.Warn("no server of this node's former cluster responds: joining the cluster at its configured addresses", "former", mux.ClusterID(), "cluster_id", id)
+		c.log.Warn("no server of this node's former cluster responds: joining the cluster that has replaced it", "former", mux.ClusterID(), "cluster_id", id)
 		mux.SetClusterID(id)
-		seed, err = c.firstServer(configured)
+		c.replaced.Store(true)
+		seed, err = c.firstServer(c.withKnownServers(configured))
 	}
 	return seed, configured, err
 }
@@ -171,33 +185,39 @@ const maxProbes = 16
 
 // otherCluster asks the configured addresses and the known servers for their clusters, and returns the one that the node should
 // follow, if any. absent is how long no server of its own has responded.
-func (c *Client) otherCluster(configured, known []string, absent time.Duration) (id string, found bool) {
+func (c *Client) otherCluster(configured, known []string, absent time.Duration) (id string, ok bool) {
 	addresses := slices.Compact(slices.Sorted(slices.Values(slices.Concat(configured, known))))
-	ids := make([]string, len(addresses))
+	found := make([]identity, len(addresses))
 	var probes errgroup.Group
 	probes.SetLimit(maxProbes)
 	for i, address := range addresses {
 		probes.Go(func() error {
-			id, err := c.anyClusterAt(address) // the node's ordinary requests report why it cannot be used
+			server, err := c.anyClusterAt(address) // the node's ordinary requests report why it cannot be used
 			if errors.Is(err, errSecondCluster) {
-				id = abandoned
+				server.cluster = abandoned
 			}
-			ids[i] = id
+			found[i] = server
 			return nil
 		})
 	}
 	_ = probes.Wait() // no probe fails
 	clusters := map[string]string{}
+	names := c.knownNames()
+	var namesakes []string
 	for i, address := range addresses {
-		clusters[address] = ids[i]
+		clusters[address] = found[i].cluster
+		if slices.Contains(known, address) && found[i].node != "" && found[i].node == names[address] {
+			namesakes = append(namesakes, address)
+		}
 	}
-	id = successor(c.front.Mux().ClusterID(), clusters, configured, known, absent)
+	id = successor(c.front.Mux().ClusterID(), clusters, configured, known, namesakes, absent)
 	return id, id != ""
 }
 
 // successor returns the cluster that has replaced the one with the ID own, or the empty string. clusters has the ID of the cluster
-// at each address that has responded.
-func successor(own string, clusters map[string]string, configured, known []string, absent time.Duration) string {
+// at each address that has responded. namesakes are the known addresses whose server has the name of the one before it. Only those
+// stand in for a configured address, because any machine may have been given the others.
+func successor(own string, clusters map[string]string, configured, known, namesakes []string, absent time.Duration) string {
 	taken := 0
 	for _, address := range known {
 		if clusters[address] != "" {
@@ -210,6 +230,14 @@ func successor(own string, clusters map[string]string, configured, known []strin
 	}
 	for _, address := range configured {
 		if id := clusters[address]; id != "" && id != abandoned {
+			return id
+		}
+	}
+	rebuilt := map[string]int{}
+	for _, address := range namesakes {
+		id := clusters[address]
+		rebuilt[id]++
+		if 2*rebuilt[id] > len(known) {
 			return id
 		}
 	}
@@ -231,8 +259,8 @@ func (c *Client) firstServer(addresses []string) (string, error) {
 		var impatient <-chan time.Time
 		if position := next; position < len(addresses) {
 			c.wg.Go(func() {
-				id, err := c.clusterAt(c.relay.Transport, addresses[position])
-				results <- result{position, id, err}
+				server, err := c.clusterAt(c.relay.Transport, addresses[position])
+				results <- result{position, server.cluster, err}
 			})
 			next++
 			impatient = time.After(seedPatience)
@@ -252,25 +280,28 @@ func (c *Client) firstServer(addresses []string) (string, error) {
 }
 
 // anyClusterAt is clusterAt for a server that may belong to another cluster than the node. The relay never gets that connection.
-func (c *Client) anyClusterAt(address string) (string, error) {
+func (c *Client) anyClusterAt(address string) (identity, error) {
 	return c.clusterAt(&http.Transport{DisableKeepAlives: true, DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 		return c.front.Mux().DialAnonymously(ctx, address)
 	}}, address)
 }
 
-// clusterAt returns the ID of a server's cluster, if that matches the configuration.
-func (c *Client) clusterAt(via http.RoundTripper, address string) (string, error) {
+// An identity is the ID of a server's cluster, and the server's name.
+type identity struct{ cluster, node string }
+
+// clusterAt identifies a server, if its cluster matches the configuration.
+func (c *Client) clusterAt(via http.RoundTripper, address string) (identity, error) {
 	var s api.NodeStores
 	err := query(c.ctx, via, address, "/_status/stores", &s)
 	switch {
 	case err != nil:
-		return "", fmt.Errorf("%s: %w", address, err)
+		return identity{}, fmt.Errorf("%s: %w", address, err)
 	case c.cfg.ClusterID != "" && s.ClusterID != c.cfg.ClusterID, c.cfg.Cluster != "" && s.Cluster != c.cfg.Cluster:
-		return "", fmt.Errorf("%s belongs to the cluster %q with id %s, but this node belongs to %q: one of them is configured with another cluster's address", address, s.Cluster, s.ClusterID, c.cfg.Cluster)
+		return identity{}, fmt.Errorf("%s belongs to the cluster %q with id %s, but this node belongs to %q: one of them is configured with another cluster's address", address, s.Cluster, s.ClusterID, c.cfg.Cluster)
 	case slices.ContainsFunc(s.Stores, hasYielded):
-		return "", fmt.Errorf("%s is %w", address, errSecondCluster)
+		return identity{}, fmt.Errorf("%s is %w", address, errSecondCluster)
 	}
-	return s.ClusterID, nil
+	return identity{cluster: s.ClusterID, node: s.Node}, nil
 }
 
 // hasYielded reports whether a store belongs to a second cluster that its server has stopped serving.

@@ -23,7 +23,27 @@ func TestSuccessor(t *testing.T) {
 		"a server of its own responds":     {"a", map[string]string{"a": "new", "b": "new", "c": "own"}, time.Hour, ""},
 		"strangers have the old addresses": {"x", map[string]string{"a": "new", "b": "new", "c": "new"}, time.Hour, ""},
 	} {
-		if got := successor("own", tc.clusters, []string{tc.configured}, known, tc.absent); got != tc.want {
+		if got := successor("own", tc.clusters, []string{tc.configured}, known, nil, tc.absent); got != tc.want {
+			t.Errorf("%s: it follows %q, not %q", name, got, tc.want)
+		}
+	}
+}
+
+// The configured address x leads nowhere, unless a case gives it a cluster.
+func TestSuccessorAtKnownAddresses(t *testing.T) {
+	known := []string{"a", "b", "c"}
+	for name, tc := range map[string]struct {
+		clusters  map[string]string
+		namesakes []string
+		want      string
+	}{
+		"most servers were rebuilt":         {map[string]string{"a": "new", "b": "new"}, []string{"a", "b"}, "new"},
+		"most have other names":             {map[string]string{"a": "new", "b": "new", "c": "new"}, []string{"a"}, ""},
+		"each has started its own cluster":  {map[string]string{"a": "new", "b": "newer"}, []string{"a", "b"}, ""},
+		"a server of its own responds":      {map[string]string{"a": "new", "b": "new", "c": "own"}, known, ""},
+		"the configuration leads elsewhere": {map[string]string{"a": "new", "b": "new", "x": "configured"}, []string{"a", "b"}, "configured"},
+	} {
+		if got := successor("own", tc.clusters, []string{"x"}, known, tc.namesakes, time.Hour); got != tc.want {
 			t.Errorf("%s: it follows %q, not %q", name, got, tc.want)
 		}
 	}
