@@ -29,9 +29,9 @@ type Difference struct {
 
 var differences = []Difference{
 	{
-		Row:     "A server with `bootstrap_expect = 1` and no `retry_join` loses its volume",
+		Row:     "A server with `bootstrap_expect = 1` and no `retry_join` loses its volume, and a client writes to it before its cluster calls",
 		Remedy:  RejoinEmpty,
-		applies: func(l Layout, step Step) bool { return step.Verb == Wipe && l.Node(step.Node).Seed },
+		applies: func(_ Layout, step Step) bool { return step.Without == Peers },
 	},
 	{
 		Row:     "A backup is restored after all servers were rebuilt",

@@ -20,7 +20,8 @@ var Fixed = []struct{ Name, Text string }{
 	{"tour", "list-one: " + tour},
 	{"tour-secure", "list-all secure: " + tour},
 	{"tour-old-clients", "list-one old-clients: " + tour},
-	{"emptied-seed", "seed secure: wipe s1"},
+	{"rebuilt-unlisted", "list-one: replace s1, rebuild"},
+	{"emptied-seed", "seed secure: wipe s1 without peers"},
 }
 
 // Generate returns the sequence of a seed. Consecutive seeds take turns at the kinds of discovery, and at being secure or

@@ -128,11 +128,13 @@ func (l Layout) possible() []Step {
 	on(Leader, Restart, Kill, Pause, Leave)
 	for _, n := range l.Servers {
 		on(n.Name, Restart, Kill, Pause, Leave, Move, Wipe)
-		if !n.Seed {
+		switch {
+		case n.Seed:
+			steps = append(steps, Step{Verb: Wipe, Node: n.Name, Without: Peers})
+		case len(l.Servers) > minServers:
+			on(n.Name, Replace, Remove)
+		default:
 			on(n.Name, Replace)
-		}
-		if !n.Seed && len(l.Servers) > minServers {
-			on(n.Name, Remove)
 		}
 	}
 	for _, n := range l.Clients {

@@ -37,11 +37,14 @@ var verbs = []Verb{Restart, Kill, Pause, Leave, Add, Join, Remove, Replace, Move
 // Leader stands for the server that leads when a step begins.
 const Leader = "leader"
 
+// Peers stands for the other nodes. A seed that is wiped without them acknowledges a write before they can reach it.
+const Peers = "peers"
+
 // A Step is one operation. Its text is "VERB [NODE] [without SERVER]".
 type Step struct {
 	Verb Verb
 	Node string
-	// Without names a server that is down during a reboot.
+	// Without names a server that is down during a reboot, or is Peers.
 	Without string
 }
 

@@ -51,7 +51,11 @@ func (r *runner) perform(ctx context.Context, step Step) error {
 	case Move:
 		err = r.move(ctx, node)
 	case Wipe:
-		err = r.wipe(ctx, node)
+		if step.Without == Peers {
+			err = r.wipeAndWrite(ctx, node)
+		} else {
+			err = r.wipe(ctx, node)
+		}
 	case Rebuild:
 		err = r.rebuild(ctx)
 	case Upgrade:
@@ -187,6 +191,16 @@ func (r *runner) wipe(ctx context.Context, nodes ...Node) error {
 		}
 	}
 	return r.start(ctx, nodes...)
+}
+
+// wipeAndWrite writes to the second cluster that an emptied seed starts, while its machine is unplugged.
+func (r *runner) wipeAndWrite(ctx context.Context, seed Node) error {
+	plug := r.unplug(seed.Name)
+	defer plug()
+	if err := r.wipe(ctx, seed); err != nil {
+		return err
+	}
+	return r.retry(ctx, func() error { return r.agents[seed.Name].call(ctx, managementToken, "PUT /v1/kv/stray", "", nil) })
 }
 
 // operate repeats a command for the whole cluster until it succeeds.

@@ -24,7 +24,7 @@ func TestJudge(t *testing.T) {
 		}
 		return o
 	}
-	const kills, wipesSeed = "seed: kill s2, kill s3", "seed: wipe s1, kill s3"
+	const kills, wipesSeed = "seed: kill s2, kill s3", "seed: wipe s1 without peers, kill s3"
 	for _, c := range []struct {
 		name, sequence   string
 		consul, holdfast Run
@@ -39,7 +39,7 @@ func TestJudge(t *testing.T) {
 		{"a step is missing", kills, Run{fine, fine, fine}, Run{fine, fine}, "step 2 (kill s3): Holdfast did not run it"},
 
 		{"the remedy works", wipesSeed, Run{fine, fine, fine}, Run{fine, remedied, fine}, ""},
-		{"the remedy fails", wipesSeed, Run{fine, stuck}, Run{fine, stuck}, "step 1 (wipe s1): the documented remedy did not recover Holdfast: no write"},
+		{"the remedy fails", wipesSeed, Run{fine, stuck}, Run{fine, stuck}, "step 1 (wipe s1 without peers): the documented remedy did not recover Holdfast: no write"},
 		{"a remedy is not documented", kills, Run{fine, fine, fine}, Run{fine, remedied, fine}, "step 1 (kill s2): Holdfast did not recover: no write"},
 		{"a step after the remedy fails", wipesSeed, Run{fine, fine, fine}, Run{fine, remedied, stuck}, "step 2 (kill s3): Holdfast did not recover: no write"},
 
