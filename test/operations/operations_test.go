@@ -30,26 +30,29 @@ const generatedSteps = 6
 // TestOperations runs the fixed sequences, and those of the night's sample.
 func TestOperations(t *testing.T) {
 	programs := findPrograms(t)
-	run := func(name, text string) {
+	// Both programs are also stuck if the machine is overloaded, so that never counts as a pass.
+	run := func(name, text string, incomplete func(*testing.T, ...any)) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			s, err := Parse(text)
 			if err != nil {
 				t.Fatal(err)
 			}
-			compare(t, s, programs)
+			if ours := compare(t, s, programs); !t.Failed() && !ours.Completed() {
+				incomplete(t, "neither program recovered from a step of ", s)
+			}
 		})
 	}
 	if *only != "" {
-		run("given", *only)
+		run("given", *only, (*testing.T).Skip)
 		return
 	}
 	for _, fixed := range Fixed {
-		run(fixed.Name, fixed.Text)
+		run(fixed.Name, fixed.Text, (*testing.T).Error)
 	}
 	first := sample.Read(t).Seed * *generated
 	for i := range *generated {
-		run(fmt.Sprint("seed-", first+i), Generate(first+i, generatedSteps).String())
+		run(fmt.Sprint("seed-", first+i), Generate(first+i, generatedSteps).String(), (*testing.T).Skip)
 	}
 }
 
@@ -82,8 +85,8 @@ func findPrograms(t *testing.T) [2]program {
 	}
 }
 
-// compare runs a sequence with both programs side by side, and judges the runs.
-func compare(t *testing.T, s Sequence, programs [2]program) {
+// compare runs a sequence with both programs side by side, and judges the runs. It returns that of Holdfast.
+func compare(t *testing.T, s Sequence, programs [2]program) Run {
 	t.Helper()
 	t.Log(s)
 	ca := testca.New(t, "operations")
@@ -105,12 +108,13 @@ func compare(t *testing.T, s Sequence, programs [2]program) {
 	running.Wait()
 	violations := Judge(s, runs[0], runs[1])
 	if len(violations) == 0 {
-		return
+		return runs[1]
 	}
 	t.Errorf("%s\nto repeat: make testoperations SEQUENCE='%s'", strings.Join(violations, "\n"), s)
 	for _, r := range runners {
 		keepLogs(t, r.site)
 	}
+	return runs[1]
 }
 
 // keepLogs copies the logs of a site's nodes to the directory HOLDFAST_FAULT_LOGS, if that is set.

@@ -71,9 +71,8 @@ func remarks(o Outcome) (text string) {
 		text += ", lost the lock"
 	}
 	if o.Remedied {
-		text += ", needed the remedy"
-	}
-	if o.Stuck != "" {
+		text += ", needed a remedy: " + o.Stuck
+	} else if o.Stuck != "" {
 		text += ", was stuck: " + o.Stuck
 	}
 	return text

@@ -11,6 +11,12 @@ import (
 // A Run has the outcome of forming the cluster, and then that of each step. It ends early with a step that has failed.
 type Run []Outcome
 
+// Completed reports whether the program has recovered from its last step, unaided or not.
+func (r Run) Completed() bool {
+	last := r[len(r)-1]
+	return last.Stuck == "" || last.Remedied
+}
+
 // An Outcome is how a program got through one step.
 type Outcome struct {
 	// Stuck says what did not recover without an operator. It is empty if everything did.
