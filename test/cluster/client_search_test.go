@@ -80,8 +80,11 @@ func (c *Cluster) rebuild(names ...string) {
 func TestClientStaysWithItsCluster(t *testing.T) {
 	t.Parallel()
 	for name, lose := range map[string]func(*Cluster){
-		"the server is down":     func(c *Cluster) { c.Kill("a") },
-		"the server has no data": func(c *Cluster) { c.rebuild("a") },
+		"the server is down": func(c *Cluster) { c.Kill("a") },
+		"the server has no data": func(c *Cluster) {
+			c.Isolate("a", true) // the leader's call would stop the second cluster
+			c.rebuild("a")
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
