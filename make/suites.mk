@@ -241,7 +241,7 @@ testoperations: export HOLDFAST_RELEASED_BINARY = $(LATEST_RELEASE)
 # A sequence mostly waits for timers. Its processes need a fifth of a CPU, and elect no leader if they get much less.
 testoperations: build $(BIN)/testreport $(LATEST_RELEASE) ## as root: Consul and Holdfast go through the same restarts, replacements and rebuilds (SEQUENCES=12, SEQUENCE='seed: wipe s1')
 	@$(call on_path,FIND_CONSUL) HOLDFAST_TEST_CONSUL=1 HOLDFAST_FAULT_LOGS=$(BIN) \
-	  $(TEST) -count=1 -parallel $(JOBS) -timeout 2h ./test/operations -sequence '$(SEQUENCE)' $(if $(SEQUENCES),-sequences $(SEQUENCES)) | $(REPORT)
+	  $(TEST) -count=1 -timeout 2h ./test/operations -side-by-side $(JOBS) -sequence '$(SEQUENCE)' $(if $(SEQUENCES),-sequences $(SEQUENCES)) | $(REPORT)
 
 .PHONY: testdocs
 testdocs: export HOLDFAST_RELEASED_BINARY = $(LATEST_RELEASE)

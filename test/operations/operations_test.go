@@ -15,13 +15,16 @@ import (
 	"sync"
 	"testing"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
 
 var (
-	only      = flag.String("sequence", "", "run only this sequence, as a failing test prints it")
-	generated = flag.Uint64("sequences", 3, "how many sequences to generate")
+	only       = flag.String("sequence", "", "run only this sequence, as a failing test prints it")
+	generated  = flag.Uint64("sequences", 3, "how many sequences to generate")
+	sideBySide = flag.Int("side-by-side", 1, "how many sequences run concurrently")
 )
 
 // generatedSteps is the length of a generated sequence.
@@ -30,17 +33,24 @@ const generatedSteps = 6
 // TestOperations runs the fixed sequences, and those of the night's sample.
 func TestOperations(t *testing.T) {
 	programs := findPrograms(t)
+	// Unlike t.Parallel, a group starts the sequences in order, so that no tour runs alone at the end.
+	var running errgroup.Group
+	running.SetLimit(*sideBySide)
+	defer func() { _ = running.Wait() }() // the subtests report their failures
 	// Both programs are also stuck if the machine is overloaded, so that never counts as a pass.
 	run := func(name, text string, incomplete func(*testing.T, ...any)) {
-		t.Run(name, func(t *testing.T) {
-			t.Parallel()
-			s, err := Parse(text)
-			if err != nil {
-				t.Fatal(err)
-			}
-			if ours := compare(t, s, programs); !t.Failed() && !ours.Completed() {
-				incomplete(t, "neither program recovered from a step of ", s)
-			}
+		running.Go(func() error {
+			t.Run(name, func(t *testing.T) {
+				s, err := Parse(text)
+				if err != nil {
+					t.Fatal(err)
+				}
+				ours := compare(t, s, programs)
+				if !t.Failed() && !ours.Completed() {
+					incomplete(t, "neither program recovered from a step of ", s)
+				}
+			})
+			return nil
 		})
 	}
 	if *only != "" {
