@@ -94,6 +94,7 @@ type Agent struct {
 	dirs    *status.Dirs   // inspects the store directories
 	side    *status.Dirs   // inspects the side disk and backup directories
 	disks   status.Bounded // applies timeouts to disk operations, keyed by path or allDisksKey
+	growth  growth
 
 	certs    *certs.Manager
 	speed    *diskspeed.Meter

@@ -134,7 +134,9 @@ func (a *Agent) disksLocked(ctx context.Context, c *convergence, spec *agentapi.
 	waitForMounts(ctx, units.Local{}, s)
 	plan, err := a.planDisks(ctx, s)
 	if err == nil {
+		grows := slices.ContainsFunc(plan.Steps, func(s disk.Step) bool { return s.Do == disk.Grow })
 		plan, err = a.applyDisks(ctx, c, s, plan)
+		a.growth.note(c, grows, err)
 	}
 	if err == nil {
 		return plan.Mounts, nil
@@ -147,6 +149,23 @@ func (a *Agent) disksLocked(ctx context.Context, c *convergence, spec *agentapi.
 		}
 	}
 	return nil, diskProblems(err)
+}
+
+// growth has the failure of the last attempt to grow a file system. Only the convergence loop accesses it.
+type growth struct{ failure []agentapi.Problem }
+
+// note records the outcome of a convergence's work on the disks. A retry omits the growing and succeeds, so it repeats the failure
+// for as long as a file system is too small. Otherwise the cause would disappear from the status within seconds.
+func (g *growth) note(c *convergence, due bool, err error) {
+	switch {
+	case !due, c.asked && err == nil:
+		g.failure = nil
+	case c.asked:
+		g.failure = diskProblems(err)
+	case err == nil && g.failure != nil:
+		c.nonBlocking = append(c.nonBlocking, g.failure...)
+		c.again = true
+	}
 }
 
 func (a *Agent) applyDisks(ctx context.Context, c *convergence, s disk.Spec, plan disk.Plan) (disk.Plan, error) {

@@ -207,6 +207,27 @@ func TestAsked(t *testing.T) {
 	}
 }
 
+func TestFailedGrowthOutlivesRetries(t *testing.T) {
+	var g growth
+	for i, step := range []struct {
+		asked, due bool
+		err        error
+		reported   bool
+	}{
+		{asked: true, due: true, err: errors.New("resize2fs: Permission denied")}, // it blocks this convergence instead
+		{due: true, reported: true},
+		{due: true, reported: true},
+		{}, // an operator has grown it
+		{due: true},
+	} {
+		c := &convergence{asked: step.asked}
+		g.note(c, step.due, step.err)
+		if reported := len(c.nonBlocking) > 0; reported != step.reported {
+			t.Errorf("convergence %d reports %v", i, c.nonBlocking)
+		}
+	}
+}
+
 // The service plan does not start or stop the engine or the agent.
 func TestExcludedServiceActions(t *testing.T) {
 	for _, tc := range []struct {

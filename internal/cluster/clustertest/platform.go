@@ -64,8 +64,6 @@ type Agent struct {
 	Put         *agentapi.Spec // the latest spec, excluding dry runs
 	// Due are more operations that every dry run lists.
 	Due []agentapi.Operation
-	// Failures are the problems of every spec, which the status does not show.
-	Failures []agentapi.Problem
 	// Rejection, if set, is the result of every dry run.
 	Rejection error
 	// OnSpec, if set, is called with each spec, excluding dry runs.
@@ -95,7 +93,7 @@ func (a *Agent) PutSpec(_ context.Context, s *agentapi.Spec, _ agentapi.Secrets,
 		if a.OnSpec != nil {
 			a.OnSpec(s)
 		}
-		return agentapi.SpecResult{Problems: a.Failures}, nil
+		return agentapi.SpecResult{}, nil
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()

@@ -67,7 +67,6 @@ type Apply struct {
 	Notices  []problem.Error
 	Step     func(format string, args ...any)
 	reported reportedOps
-	causes   agentCauses
 	reboots  reboots
 	// rebuilds is set by Rebuild.
 	rebuilds bool
@@ -122,5 +121,5 @@ func (w *Apply) Converge(ctx context.Context) error {
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, errLeaseLost) {
 		return cause
 	}
-	return err
+	return w.withFirstCauses(ctx, err)
 }

@@ -86,7 +86,6 @@ func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]pl
 	if err != nil {
 		return fmt.Errorf("node %s: %w", name, err)
 	}
-	w.causes.note(name, res.Problems)
 	switch {
 	case firstSpec(res.Changes) && w.First:
 		w.Step("node %s: spec: initial", name)

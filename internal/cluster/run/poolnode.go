@@ -110,7 +110,7 @@ func (p *Pool) convergeNode(ctx context.Context, name string, binary func() (str
 	defer done()
 	for _, execute := range stages {
 		if err := execute(ctx); err != nil {
-			return err
+			return n.withFirstCauses(ctx, err)
 		}
 	}
 	return nil

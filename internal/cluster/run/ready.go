@@ -34,9 +34,6 @@ func (w *Apply) waitFor(ctx context.Context, names []string) error {
 		names = slices.DeleteFunc(slices.Clone(names), func(name string) bool { return w.members.whyUnavailable(name) != nil })
 		nodes := observe.Agents(ctx, w.Platform, names)
 		verdict := nodes.Health()
-		for name, n := range nodes {
-			w.causes.note(name, n.Status.Problems)
-		}
 		why := notReady(nodes, verdict)
 		if why == nil {
 			if why = nodes.Linearizable(ctx, w.Platform); why == nil {
@@ -159,24 +156,3 @@ func trouble(n observe.Node, verdict health.Verdict) error {
 	}
 	return agentProblem(n)
 }
-
-// agentProblem returns what keeps an agent from applying its spec, or nil.
-func agentProblem(n observe.Node) error {
-	var passes error                                       // returned only if no other problem blocks the node
-	for _, p := range slices.Backward(n.Status.Problems) { // the newest first
-		err := fmt.Errorf("node %s: %w", n.Name, &agentapi.Error{What: p.What, Why: p.Why, Next: p.Next})
-		switch {
-		case p.Beside:
-		case !p.Passing:
-			return err
-		case passes == nil:
-			passes = retryingError{err}
-		}
-	}
-	return passes
-}
-
-// retryingError is a problem that the agent retries automatically.
-type retryingError struct{ error }
-
-func (e retryingError) Unwrap() error { return e.error }
