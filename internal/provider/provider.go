@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/provider/schema"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/types"
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
@@ -50,7 +51,9 @@ type holdfast struct {
 	// network is zero, except in simulations.
 	network Network
 
-	readOnly atomic.Bool // set by Configure
+	// Configure sets the remaining fields.
+	readOnly atomic.Bool
+	env      atomic.Pointer[env.Env]
 }
 
 // New returns the provider's constructor.
@@ -138,7 +141,15 @@ func (p *holdfast) Configure(ctx context.Context, req provider.ConfigureRequest,
 	}
 	e.SSH = p.opener(a, &e.HostKeys, unknown)
 	e.API, e.APIUnknown = apiConfig(ctx, m.API, &resp.Diagnostics)
+	p.env.Store(e)
 	resp.ResourceData, resp.DataSourceData, resp.EphemeralResourceData = e, e, e
+}
+
+// Loaded implements protocol.StateObserver.
+func (p *holdfast) Loaded(ctx context.Context, typeName string, state tftypes.Value) {
+	if e := p.env.Load(); e != nil && typeName == "holdfast_cluster" {
+		cluster.Loaded(ctx, e, state)
+	}
 }
 
 func (p *holdfast) Resources(context.Context) []func() resource.Resource {

@@ -41,13 +41,16 @@ func CheckAdoption(d spec.Cluster, id string, was *platform.Ownership) *problem.
 		Next: "To create a separate cluster, use another location. To adopt the existing one, for example after losing the state, set deletion_protection = true and apply; you can disable it afterwards. Nothing was changed."}
 }
 
+// AdoptionSummary is the summary of AdoptionNotice.
+const AdoptionSummary = "This change adopts an existing cluster"
+
 // AdoptionNotice returns the plan's warning that an existing cluster is adopted, or nil if the apply resumes an interrupted
 // creation.
 func AdoptionNotice(d spec.Cluster, id string, was *platform.Ownership) *problem.Error {
 	if was != nil && was.Unfinished {
 		return nil
 	}
-	return &problem.Error{What: "This change adopts an existing cluster",
+	return &problem.Error{What: AdoptionSummary,
 		Why: fmt.Sprintf("%s already holds the cluster %q (%s), with the nodes %s. It is not in this state: the apply adopts it with all its data instead of creating a cluster",
 			d.Location, d.Name, id, strings.Join(d.Names(), ", ")),
 		Next: "This is expected if the state was lost. If another state or resource manages the cluster, that one can no longer destroy it. To create a separate cluster, use another location."}

@@ -91,3 +91,20 @@ func CheckPinned(binary build.Support, want spec.Cluster) error {
 		Why:  "binary_version is " + want.BinaryVersion + ":\n  " + strings.Join(lacks, "\n  "),
 		Next: "Raise binary_version, or remove those attributes. Nothing was changed."}
 }
+
+// UnknownPin refuses a version that is not known until something has been destroyed. destroyed says what.
+func UnknownPin(destroyed string) problem.Error {
+	return problem.Error{Field: "binary_version", What: "The pinned version is not known",
+		Why:  "binary_version is not known until the apply, and " + destroyed + " before a missing version could be refused",
+		Next: "Apply what binary_version depends on first, with -target."}
+}
+
+// checkUnknownPin refuses an unknown version while another provider may replace the machine of a server. If the apply then
+// refused the version, that server would stay down.
+func (u Update) checkUnknownPin() *problem.Error {
+	replaced := u.mayBeReplaced()
+	if !u.Unknown.Any("binary_version") || len(replaced) == 0 {
+		return nil
+	}
+	return new(UnknownPin("the machine of server " + replaced[0] + " may be replaced"))
+}

@@ -159,7 +159,7 @@ func (u Update) Refusals(seen Observation) (f Findings) {
 		f.Errors = append(f.Errors, problem.From("The machines cannot be used for the cluster", seen.MachinesErr, "Nothing was changed."))
 	}
 	f.Errors = append(f.Errors, present(u.checkUntracked(seen.Members), u.checkDeletedFirst(seen.Members), u.checkForeignMachines(seen.Machines))...)
-	f.Errors = append(f.Errors, present(seen.Owners.CheckJoining(u.Joining()))...)
+	f.Errors = append(f.Errors, present(seen.Owners.CheckJoining(u.Joining()), u.checkUnknownPin())...)
 	return f
 }
 

@@ -23,6 +23,7 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	r.pinHostKeys(ctx, req.Private, &resp.Diagnostics)
 	var m model.Cluster
 	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
+	r.env.Unplanned.Remove(m.ID.ValueString())
 	where, ok := m.DesiredLocation(ctx, &resp.Diagnostics)
 	if !ok || resp.Diagnostics.HasError() {
 		return

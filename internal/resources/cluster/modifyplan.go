@@ -41,6 +41,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if resp.Diagnostics.HasError() {
 		return
 	}
+	r.env.Unplanned.Remove(was.ID.ValueString())
 	mine, _ := loadOwnership(ctx, req.Private, &resp.Diagnostics)
 	mine.Protected, mine.OnlyUnprotects = was.DeletionProtection.ValueBool() && !mine.Destroying && !mine.Loss.complete(), false
 	defer func() { mine.save(ctx, resp.Private, &resp.Diagnostics) }()

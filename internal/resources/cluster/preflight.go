@@ -38,6 +38,10 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	if old.Protected {
 		resp.Diagnostics.Append(diags.Error(plan.Protected(m.Name.ValueString())))
 	}
+	tainted := !replaces && r.checkTainted(ctx, &m, &resp.Diagnostics)
+	if (replaces || tainted) && m.BinaryVersion.IsUnknown() {
+		resp.Diagnostics.Append(diags.Error(plan.UnknownPin("the cluster is destroyed")))
+	}
 	r.warnOfNoWayIn(ctx, req.Config, &resp.Diagnostics)
 	want, known := m.Desired(ctx, &resp.Diagnostics)
 	if !known && !m.Binary.IsUnknown() { // a replacement destroys the old cluster before the other values are known
@@ -97,6 +101,9 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	}
 	if found.Resumes != "" {
 		planResumption(ctx, found, resp)
+	}
+	if tainted { // the cluster that Preflight has found is destroyed first
+		found.Notices = slices.DeleteFunc(found.Notices, func(p problem.Error) bool { return p.What == plan.AdoptionSummary })
 	}
 	warn(found.Notices, &resp.Diagnostics)
 	if len(found.Refused) == 0 && !slices.ContainsFunc(found.Notices, func(p problem.Error) bool { return run.IsUnreachable(p.Err) }) {

@@ -48,6 +48,7 @@ type Env struct {
 	Progress   *progress.Log
 	Adopted    Adoptions
 	Changes    ServerChanges
+	Unplanned  Unplanned
 	// HostKeys has the keys that the states of clusters pin. They apply to the connections of all resources.
 	HostKeys sshhost.PinStore
 
@@ -76,6 +77,13 @@ func (e *Env) Refreshed(id string) bool {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	return e.mu.read[id]
+}
+
+// RefreshedAny reports whether this process has refreshed any cluster or pool.
+func (e *Env) RefreshedAny() bool {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	return len(e.mu.read) > 0
 }
 
 // ClaimLocation records that a cluster is being created at l, and reports whether it is the first one there in this process. A

@@ -91,6 +91,14 @@ func (c Config) reimagesAll(from Config, roles ...Role) bool {
 	})
 }
 
+// reimagesServer reports whether c gives another machine to a server of from.
+func (c Config) reimagesServer(from Config) bool {
+	return slices.ContainsFunc(from.Names(Voter, NonVoter), func(name string) bool {
+		n, stays := c.Nodes[name]
+		return stays && n.Machine != from.Nodes[name].Machine
+	})
+}
+
 // version returns the version that c asks for: the pinned one, or else the provider's.
 func (c Config) version() string {
 	if pin, ok := c.Values["binary_version"].(string); ok {

@@ -124,7 +124,6 @@ func (e *edit) generate(completed Config) {
 	}
 	if e.pinsMissingBuild(completed) {
 		e.risky = true
-		e.dared = true
 	}
 	if e.dared || !e.oneIn(3) {
 		return
@@ -135,6 +134,9 @@ func (e *edit) generate(completed Config) {
 			e.Unknown = append(e.Unknown, path)
 			e.describe("%s is unknown", path)
 		}
+	}
+	if slices.Contains(e.Unknown, "binary_version") && e.reimagesServer(completed) {
+		e.risky = true
 	}
 }
 

@@ -42,8 +42,8 @@ func TestPinsMissingBuild(t *testing.T) {
 	}
 }
 
-// An edit that pins a missing build hides nothing from the plan. One that keeps the servers' build may hide its pin.
-func TestOnlyAvailablePinsAreHidden(t *testing.T) {
+// An edit may hide its pin from the plan, whether or not the build is missing.
+func TestPinsAreHidden(t *testing.T) {
 	completed := pinned(1, 0)
 	var missing, hidden int
 	for seed := range uint64(2000) {
@@ -55,12 +55,14 @@ func TestOnlyAvailablePinsAreHidden(t *testing.T) {
 		if !e.pinsMissingBuild(completed) {
 			continue
 		}
-		missing++
-		if !e.risky || len(e.Unknown) > 0 {
+		if slices.Contains(e.Unknown, "binary_version") {
+			missing++
+		}
+		if !e.risky {
 			t.Errorf("seed %d: the plan must be able to refuse this edit: %q", seed, e.text)
 		}
 	}
 	if missing == 0 || hidden == 0 {
-		t.Errorf("%d edits pin a missing build and %d hide a pin of the servers' build, but both must occur", missing, hidden)
+		t.Errorf("%d edits hide a pin of a missing build and %d hide a pin of the servers' build, but both must occur", missing, hidden)
 	}
 }

@@ -4,6 +4,7 @@
 package edits
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -142,15 +143,35 @@ func (s *sequence) attempt(e *edit, stop Interruption) error {
 	if err != nil || p.Refusal != "" {
 		return err
 	}
+	from := s.config
 	s.config = e.clone()
 	s.backlog = next
 	if _, ok := s.config.Nodes[s.dead]; !ok && s.config.Shape == Foreign {
 		s.dead = "" // the other provider deletes it
 	}
+	if e.pinsMissingBuild(s.completed) && slices.Contains(e.Unknown, "binary_version") {
+		return s.applyHiddenPin(p, from, d)
+	}
 	if err := s.apply(p, stop, d); err != nil || s.troubled() {
 		return err
 	}
 	return s.checkConverged()
+}
+
+// applyHiddenPin applies a plan that could not know whether its version is available. The apply may refuse it, but only before
+// anything is destroyed. The next apply then has a version that exists.
+func (s *sequence) applyHiddenPin(p Plan, from Config, d demands) error {
+	if s.config.reimagesServer(from) {
+		return errors.New("rule 1: the plan replaces the machine of a server, although the version may be missing")
+	}
+	d.success = false
+	if err := s.apply(p, Interruption{}, d); err != nil || !s.backlog.exists {
+		return err
+	}
+	s.note("pin the provider's version")
+	s.config.Values["binary_version"] = Version(s.config.Build)
+	s.backlog.reach = stopsServers
+	return nil
 }
 
 func (s *sequence) plan(c Config, d demands) (Plan, error) {

@@ -1,0 +1,59 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package cluster
+
+import (
+	"context"
+	"fmt"
+
+	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
+
+// Terraform destroys the keys, tokens and pools of a tainted cluster before the cluster can refuse its own destruction. The plan
+// must therefore refuse, although it receives neither the state nor the private state.
+
+// Loaded is called for each cluster that Terraform loads from the state.
+func Loaded(ctx context.Context, e *env.Env, state tftypes.Value) {
+	noteUnplanned(ctx, e, tfsdk.State{Schema: model.Schema(ctx), Raw: state})
+}
+
+// noteUnplanned records the cluster of a state. It omits a failed creation, which failed.go handles.
+func noteUnplanned(ctx context.Context, e *env.Env, state tfsdk.State) {
+	var m model.Cluster
+	if state.Raw.IsNull() || state.Get(ctx, &m).HasError() || creationFailed(&m) {
+		return
+	}
+	e.Unplanned.Add(env.StoredCluster{ID: m.ID.ValueString(), Name: m.Name.ValueString(), Location: m.Location.ValueString(),
+		Protected: m.DeletionProtection.ValueBool()})
+}
+
+// checkTainted reports whether the plan m of a new cluster replaces a tainted one, and refuses that if it is protected.
+func (r *Resource) checkTainted(ctx context.Context, m *model.Cluster, ds *diag.Diagnostics) bool {
+	var discarded diag.Diagnostics // the rest of the plan reports them
+	location := m.ServerLocation(ctx, m.Location, &discarded)
+	// An edit can change the location of a tainted cluster, or make it unknown. An apply has only known values, and plans no
+	// cluster that it leaves unchanged, so the name counts only after a refresh.
+	old := r.env.Unplanned.Replaced(ctx, m.Name.ValueString(), location.ValueString(), r.env.RefreshedAny())
+	switch {
+	case old == nil:
+		return false
+	case old.Protected:
+		ds.Append(diags.Error(problem.Error{Field: "deletion_protection", What: "The cluster is protected",
+			Why: fmt.Sprintf("the cluster %q is tainted, so it would be destroyed with all its data, and with the keys, tokens and pools that depend on it", old.Name),
+			Next: "Run terraform untaint. To replace the cluster, then set deletion_protection = false, apply, and taint it again. " +
+				"To give the resource another address, use a moved block."}))
+	case r.env.RefreshedAny():
+		ds.Append(diags.Warning(problem.Error{What: "This change replaces an existing cluster",
+			Why:  fmt.Sprintf("the state has the cluster %q. If this plan destroys it, all its data is deleted, and the new cluster is empty", old.Name),
+			Next: "To keep the cluster, run terraform untaint. To give the resource another address, use a moved block."}))
+	}
+	return true
+}
