@@ -50,6 +50,10 @@ bench-overload: build ## three servers with 512 MiB and 1,024 descriptors while 
 bench-refresh: build terraform ## how long terraform plan takes for a local cluster of 50 nodes (BENCH_ARGS="-nodes 20")
 	@$(GO) test ./test/terraform -run '^$$' -bench '$(call suite,bench-refresh,./test/terraform)' -benchtime 5x -timeout 20m $(BENCH_ARGS)
 
+.PHONY: bench-keys
+bench-keys: build deps deps-containers terraform ## as root: how long terraform apply takes for 3,000 keys on an emulated Compute Engine (BENCH_ARGS="-keys 300")
+	@TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test ./test/gce -run '^$$' -bench '$(call suite,bench-keys,./test/gce)' -benchtime 1x -timeout 40m $(BENCH_ARGS)
+
 .PHONY: bench-pool
 bench-pool: build terraform ## CPU time of an empty plan, and rounds of a restart, with a pool of 100 local client nodes (BENCH_ARGS="-clients 12 -batch 4")
 	@TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test ./test/terraform -run '^$$' -bench '$(call suite,bench-pool,./test/terraform)' -benchtime 1x -timeout 30m $(BENCH_ARGS)

@@ -138,7 +138,7 @@ func TestLoadBalancer(t *testing.T) {
 	t.Logf("%d writes were acknowledged", len(keys))
 }
 
-func must(t *testing.T, err error) {
+func must(t testing.TB, err error) {
 	t.Helper()
 	if err != nil {
 		t.Fatal(err)

@@ -42,7 +42,7 @@ const namePrefix = "acc-"
 
 // cloud is a test project, with API clients that bypass Terraform.
 type cloud struct {
-	t       *testing.T
+	t       testing.TB
 	project string
 	name    string // the cluster's name
 	tf      *terraform.Dir
@@ -100,7 +100,7 @@ func (k kind) fromLaptop() kind {
 func records(c emulator.Config) kind { return kind{config: c} }
 
 // newCloud returns a project that does not contain the test's cluster yet, and prepares examples/gce for it.
-func newCloud(t *testing.T, k kind) *cloud {
+func newCloud(t testing.TB, k kind) *cloud {
 	t.Helper()
 	c := &cloud{t: t, project: os.Getenv(projectVariable), zones: map[string]string{"a": "us-east4-a", "b": "us-west2-b", "c": "us-central1-a"}}
 	c.name = namePrefix + strconv.FormatInt(time.Now().UnixNano()%1e9, 36)
@@ -180,7 +180,7 @@ func newCloud(t *testing.T, k kind) *cloud {
 }
 
 // emulatorEnv returns the variables with which Terraform uses an emulator and its gcloud. endpoint is empty for a real project.
-func emulatorEnv(t *testing.T, endpoint string) []string {
+func emulatorEnv(t testing.TB, endpoint string) []string {
 	t.Helper()
 	if endpoint == "" {
 		return nil

@@ -171,7 +171,7 @@ func (c *cloud) sweep(only string, before time.Time) (gone []string) {
 }
 
 // rows reads an iterator to its end.
-func rows[T any](t *testing.T, next func() (T, error)) (all []T) {
+func rows[T any](t testing.TB, next func() (T, error)) (all []T) {
 	t.Helper()
 	for {
 		row, err := next()
