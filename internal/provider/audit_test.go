@@ -61,7 +61,7 @@ func (f *farm) record() map[string]planned.Events {
 	return all
 }
 
-var destroying = regexp.MustCompile(`holdfast_cluster\..*: Destroying`)
+var destroying = regexp.MustCompile(`holdfast_(cluster|client_pool)\..*: Destroying`)
 
 // audit begins the audit of a command, and returns the function that completes it with the command's output.
 func (tf *workdir) audit(args []string) func(out string, succeeded bool) {

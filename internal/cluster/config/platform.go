@@ -208,6 +208,9 @@ func (v *validator) checkCloud(names []string) {
 			v.refuse("gce.zones", "Invalid zone", fmt.Sprintf("gce.zones lists %q twice", zone), "List each zone once.")
 		}
 	}
+	if v.pool != nil { // it has a default for each of the following
+		return
+	}
 	for _, name := range names {
 		for _, required := range []struct{ own, shared, next string }{
 			{"zone", "gce.zones", "Set gce.zones, over which the nodes are spread, or the zone of every node."},

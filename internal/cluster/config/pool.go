@@ -4,6 +4,7 @@
 package config
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -18,6 +19,7 @@ import (
 const (
 	PoolBatchSize   = 5
 	PoolNodeTimeout = "15m"
+	PoolMachineType = "e2-small"
 )
 
 // Pool is the configuration of a pool of client nodes. It sets only those attributes of Document that apply to a client
@@ -57,6 +59,18 @@ func (p Pool) asCluster(directory string) Cluster {
 	return c
 }
 
+// cloudIn returns the pool's "gce" with the defaults that need no observation of the cluster.
+func (p Pool) cloudIn(project string) *GCE {
+	var g GCE
+	g.SetDefaults()
+	if p.GCE != nil {
+		g = *p.GCE
+	}
+	g.Project = cmp.Or(g.Project, project)
+	g.MachineType = cmp.Or(g.MachineType, new(PoolMachineType))
+	return &g
+}
+
 // Spec converts a valid configuration to a spec, which still lacks what plan.Parent.Complete adds.
 func (p Pool) Spec() (spec.Cluster, error) {
 	at, err := spec.ParseLocation(p.ClusterLocation)
@@ -67,20 +81,34 @@ func (p Pool) Spec() (spec.Cluster, error) {
 	if err != nil {
 		return spec.Cluster{}, err
 	}
+	if at.Project != "" {
+		p.GCE = p.cloudIn(at.Project)
+	}
 	c := p.asCluster(at.Directory)
 	c.Name = at.Cluster
 	d, err := c.Spec()
 	d.Pool = &spec.Pool{Name: p.Name, BatchSize: p.BatchSize, MaxFailures: p.MaxFailures, NodeTimeout: timeout}
+	d.Pool.SetsFirewall = p.GCE != nil && p.GCE.ManageFirewall != nil
 	return d, err
 }
 
 // ValidatePool is Validate for a pool.
 func ValidatePool(p Pool, source Source) (errs, warnings []problem.Error) {
 	v := &validator{Document: p.Document, Source: source, pool: &spec.Pool{}}
-	v.Cluster = p.asCluster("/")
 	v.Set = maps.Clone(source.Set)
-	v.Set[onLocal] = !v.Set[onSSH] && !v.Set[onGCE]
 	v.Unknown = append(slices.Clone(v.Unknown), "settings") // they are the cluster's
+	if !v.Set[onSSH] && !v.Set[onGCE] {                     // the location decides
+		at, err := spec.ParseLocation(p.ClusterLocation)
+		switch {
+		case err != nil:
+			v.Unknown = append(v.Unknown, "gce")
+		case at.Project != "":
+			p.GCE = p.cloudIn(at.Project)
+			v.Set[onGCE] = true
+		}
+	}
+	v.Cluster = p.asCluster("/")
+	v.Set[onLocal] = !v.Set[onSSH] && !v.Set[onGCE]
 	if !v.Set[onLocal] {
 		v.Local = nil
 	}
@@ -120,8 +148,8 @@ func (v *validator) checkPoolPlatform(p Pool) {
 	}
 	const what = "The pool is not on the platform of its cluster"
 	switch {
-	case at.Project != "" && at.Project != deref(p.GCE).Project:
-		v.refuse("gce", what, "location is in the project "+at.Project, "Set gce, with that project.")
+	case at.Project != "" && (p.SSH != nil || at.Project != p.cloudIn(at.Project).Project):
+		v.refuse("gce", what, "location is in the project "+at.Project, "Remove gce.project and ssh.")
 	case at.Machines != nil && p.SSH == nil:
 		v.refuse("ssh", what, "location is "+where[onSSH], "Set ssh, and the address of each node.")
 	case !at.Remote() && !v.Set[onLocal]:

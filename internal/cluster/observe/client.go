@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
 // ErrNoEngine means that no engine is available to serve an API request.

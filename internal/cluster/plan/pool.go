@@ -6,6 +6,7 @@ package plan
 import (
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
@@ -31,6 +32,8 @@ type Parent struct {
 	GossipKeyVersion string   `json:"gossip_key_version,omitempty"`
 	// Build is the binary of a majority of the servers, or zero.
 	Build Build `json:"build,omitzero"`
+	// Network is nil unless the cluster is on Compute Engine.
+	Network *Network `json:"network,omitempty"`
 }
 
 // ParentOf describes a cluster by the spec of the named server, which must have one.
@@ -71,6 +74,7 @@ func (p Parent) Complete(d spec.Cluster) spec.Cluster {
 	if p.TLS && d.TLS == nil {
 		d.TLS = &agentapi.TLS{}
 	}
+	d.Cloud = p.Network.complete(d)
 	d.Pool = new(*d.Pool)
 	d.Pool.Servers = p.Servers
 	return d
@@ -127,10 +131,42 @@ func (p Parent) Conflict(d spec.Cluster, owners Owners) *problem.Error {
 		return refuse("tls", "the cluster does not use TLS", "Remove tls, and use only loopback addresses.")
 	case p.TLS && p.ExternalCA == d.HasOwnCA():
 		return refuse("tls", "only one of them sets tls.ca_certificates", "Give the pool the cluster's tls.ca_certificates, or omit it if the cluster does.")
+	case p.Network != nil && p.Network.ByServiceAccount && d.Cloud != nil && d.Cloud.ServiceAccount == "":
+		return refuse("gce.service_account", "the cluster's firewall rules admit only machines with its service account, which a pool does not inherit",
+			"Disable gce.firewall_by_service_account of the cluster. Or set the pool's gce.service_account, which gives it the servers' permissions.")
 	case p.GossipKeyVersion != d.Options.GossipKeyVersion:
 		return refuse("gossip_key_version", "their gossip_key_version differs", "Give the pool the cluster's gossip_key and gossip_key_version.")
 	}
 	return nil
+}
+
+// Strays returns the sorted names of the nodes that record the pool d as their owner, but that d lacks. A killed apply or a lost
+// state leaves them behind.
+func (p Parent) Strays(d spec.Cluster, owners Owners) []string {
+	var names []string
+	for name, owner := range owners {
+		if _, listed := d.Nodes[name]; !listed && owner.Pool == d.Pool.Name && !p.Manages(name, owners) {
+			names = append(names, name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+// RemoveStrays returns the operations that remove those of the strays that the pool d still lacks.
+func RemoveStrays(d spec.Cluster, strays []string) (ops Operations) {
+	for _, name := range strays {
+		if _, listed := d.Nodes[name]; !listed {
+			ops = append(ops, removes(spec.Cluster{Cloud: d.Cloud, Nodes: map[string]spec.Node{name: {Client: true}}}, d, name))
+		}
+	}
+	return ops
+}
+
+// StrayNotice is the warning about the strays of a pool. next says what becomes of them.
+func StrayNotice(names []string, next string) problem.Error {
+	return problem.Error{Field: "nodes", What: "The pool has nodes that the state lacks",
+		Why: "these nodes are marked as the pool's: " + strings.Join(names, ", "), Next: next}
 }
 
 // PoolRefusals is Refusals for a pool, which has no data to lose.

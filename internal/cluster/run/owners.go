@@ -49,6 +49,13 @@ func owners(ctx context.Context, p platform.Platform, id string, seen plan.Obser
 	return labeled.WithMachines(seen.Machines).With(id, seen.Nodes), err
 }
 
+// Strays returns the nodes that record the pool as their owner, but that its configuration lacks. Over SSH, only the configuration
+// can name a machine, so there are none.
+func (p *Pool) Strays(ctx context.Context, seen plan.Observation) ([]string, error) {
+	all, err := owners(ctx, p.Platform, p.ID, seen)
+	return p.Servers.Strays(p.Want, all), err
+}
+
 // keptForPool is the warning for a removal that has failed with platform.ErrOtherPool.
 func keptForPool(err error) problem.Error {
 	return problem.Error{What: "A node was not deleted", Why: problem.Of(err).Why, Next: "To delete it, remove it from that pool."}

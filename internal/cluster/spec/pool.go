@@ -21,6 +21,8 @@ type Pool struct {
 	MaxFailures int
 	// NodeTimeout limits the work on one node.
 	NodeTimeout time.Duration
+	// SetsFirewall is set if the configuration says whether the firewall rules are managed.
+	SetsFirewall bool
 }
 
 // PoolOf returns the name of the pool that has sent a spec, or the empty string. s may be nil.

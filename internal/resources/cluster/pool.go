@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
@@ -49,6 +50,10 @@ type poolRecord struct {
 	// Confirmed is as in run.Pool, and SecretsOwed as in plan.Update.
 	Confirmed   []string `json:"confirmed,omitempty"`
 	SecretsOwed []string `json:"secrets_owed,omitempty"`
+	// Strays is as in plan.Parent.Strays.
+	Strays []string `json:"strays,omitempty"`
+	// Failed is set while the pool's creation has not succeeded; see pool_failed.go.
+	Failed bool `json:"failed,omitempty"`
 }
 
 // oweSecrets records which of the nodes that an apply has left unfinished may lack the current provisioning secrets.
@@ -94,10 +99,9 @@ func (r *Pool) read(ctx context.Context, req resource.ReadRequest, resp *resourc
 	unobserved := func(what string, err error) {
 		ds.Append(r.shared.env.FailedRefresh(problem.From(what, err, "The last known state is shown.")))
 	}
-	servers, err := r.servers(ctx, c)
+	servers, err := r.servers(ctx, c, rec)
 	if err != nil {
 		unobserved("The cluster of the pool could not be observed", err)
-		servers.Parent = rec.Parent
 	}
 	w, err := r.open(ctx, c, servers)
 	if err != nil {
@@ -119,13 +123,37 @@ func (r *Pool) read(ctx context.Context, req resource.ReadRequest, resp *resourc
 	warn(plan.AgentWarnings(seen.Pending, nil), ds)
 }
 
-// servers observes the cluster of a pool.
-func (r *Pool) servers(ctx context.Context, c config.Pool) (run.Servers, error) {
+// servers observes the cluster of a pool. After an error, it returns the cluster as last has recorded it.
+func (r *Pool) servers(ctx context.Context, c config.Pool, last poolRecord) (run.Servers, error) {
+	recorded := run.Servers{Parent: last.Parent}
 	found, err := r.shared.env.ReachServers(ctx, nil, types.StringValue(c.ClusterLocation), c.ClusterID)
 	if err != nil {
-		return run.Servers{}, err
+		return recorded, err
 	}
-	return run.ServersOf(found.Platform, found.Servers(ctx))
+	servers, err := run.ServersOf(found.Platform, found.Servers(ctx))
+	if err != nil {
+		return recorded, err
+	}
+	network, _ := networkOf(ctx, servers) // it fails while a zone is down, and only a new pool without a network needs it
+	servers.Network = network.After(last.Parent.Network)
+	return servers, nil
+}
+
+// networkOf returns the network of the servers on Compute Engine, or nil on another platform.
+func networkOf(ctx context.Context, s run.Servers) (*plan.Network, error) {
+	at, ok := s.Platform.(*gce.Platform)
+	if !ok {
+		return nil, nil
+	}
+	var names []string
+	for _, server := range s.Servers {
+		names = append(names, server.Name)
+	}
+	made, err := at.Find(ctx, names...)
+	if err != nil || made == nil {
+		return nil, err
+	}
+	return plan.NetworkOf(made.Machines), nil
 }
 
 // open returns the pool of a configuration, with its platform. It contacts nothing.
@@ -167,6 +195,11 @@ func (r *Pool) record(ctx context.Context, w *run.Pool, state *tfsdk.State, in p
 	unrelated := func(name string) bool { return !w.Want.Nodes[name].Client } // a change of those would show as drift of the pool
 	parent.Nodes = slices.DeleteFunc(slices.Clone(parent.Nodes), unrelated)
 	next := poolRecord{Baseline: w.Servers.Baseline(last.Baseline, w.ID, w.Want, seen), Parent: parent, Name: w.Want.Pool.Name, SecretsOwed: last.SecretsOwed}
+	next.Failed = last.Failed
+	strays, err := w.Strays(ctx, seen)
+	if next.Strays = strays; err != nil || seen.MachinesErr != nil && len(strays) == 0 {
+		next.Strays = last.Strays
+	}
 	for _, name := range seen.Nodes.Names() {
 		n := seen.Nodes[name]
 		if spec.PoolOf(n.Status.Spec) == next.Name || (!n.Reachable() && slices.Contains(last.Confirmed, name)) {
@@ -177,6 +210,10 @@ func (r *Pool) record(ctx context.Context, w *run.Pool, state *tfsdk.State, in p
 	r.shared.saveHostKeys(ctx, w.Want.Location, in, ds)
 	ready := seen.Nodes.Health().Ready
 	unready := slices.DeleteFunc(w.Want.Names(), func(name string) bool { return slices.Contains(ready, name) })
-	ds.Append(state.SetAttribute(ctx, path.Root("unready_nodes"), nonNil(unready))...)
+	unready = nonNil(unready)
+	if next.Failed {
+		unready = nil
+	}
+	ds.Append(state.SetAttribute(ctx, path.Root("unready_nodes"), unready)...)
 	return seen
 }

@@ -5,6 +5,7 @@ package cluster
 
 import (
 	"context"
+	"slices"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
@@ -23,24 +24,26 @@ import (
 
 const poolNotApplied = "The plan could not be applied to the pool"
 
-// Create implements resource.Resource. A failure leaves no state, because Terraform would then replace the pool with all its
-// working nodes. The next apply takes them over instead.
+// Create implements resource.Resource. It takes over the nodes that the pool already has. See pool_failed.go for a failure.
 func (r *Pool) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	ds := &resp.Diagnostics
-	w := r.prepare(ctx, req.Config, ds)
+	w := r.prepare(ctx, req.Config, poolRecord{}, ds)
 	if w == nil {
 		return
 	}
 	w.Plan = plan.ForNew(w.Want)
 	err := w.Converge(ctx)
 	warn(w.Notices, ds)
+	store(ctx, resp.Private, recordKey, poolRecord{Failed: err != nil}, ds)
+	r.save(ctx, w, req.Plan, &resp.State, resp.Private, ds)
+	if rec, _ := load[poolRecord](ctx, resp.Private, recordKey, ds); len(rec.Strays) > 0 {
+		ds.Append(diags.Warning(plan.StrayNotice(rec.Strays, "The next plan shows their removal. To keep one, add it to nodes.")))
+	}
 	if err != nil {
 		p := problem.From(poolNotApplied, err, "")
-		p.Next = join(p.Next, "The pool is not in the state yet. To delete any of its nodes, first apply with a max_failures that tolerates the failures.")
+		p.Next = join(p.Next, "The next apply keeps the nodes that are still listed, although Terraform calls that a replacement.")
 		ds.Append(diags.Error(p))
-		return
 	}
-	r.save(ctx, w, req.Plan, &resp.State, resp.Private, ds)
 }
 
 // Update implements resource.Resource. Nodes leave last, so that those that replace them serve by then.
@@ -49,15 +52,16 @@ func (r *Pool) Update(ctx context.Context, req resource.UpdateRequest, resp *res
 	r.shared.pinHostKeys(ctx, req.Private, ds)
 	approved, _ := load[plan.Operations](ctx, req.Private, approvedKey, ds)
 	ds.Append(resp.Private.SetKey(ctx, approvedKey, nil)...)
-	w := r.prepare(ctx, req.Config, ds)
+	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
+	w := r.prepare(ctx, req.Config, rec, ds)
 	if w == nil {
 		return
 	}
-	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
 	old := model.PoolOf(req.State.Raw)
 	w.Plan = approved
 	w.Confirmed = rec.Confirmed
 	err := w.Converge(ctx)
+	rec.Failed = false // the user has untainted the pool
 	rec.oweSecrets(w.Unfinished, model.PoolOf(req.Plan.Raw).SecretsVersion != old.SecretsVersion)
 	store(ctx, resp.Private, recordKey, rec, ds)
 	if leaving := approved.Of(plan.KindLeave).Nodes(); err == nil && len(leaving) > 0 {
@@ -89,15 +93,17 @@ func (r *Pool) Delete(ctx context.Context, req resource.DeleteRequest, resp *res
 		ds.AddWarning("The nodes of the pool are kept", "Another resource of this apply has taken over the pool "+c.Name+".")
 		return
 	}
-	servers, err := r.servers(ctx, c)
+	next := takeSuccessor(ctx, resp.Private, ds)
 	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
-	if err != nil {
-		servers.Parent = rec.Parent
-	}
+	servers, _ := r.servers(ctx, c, rec) // the pool of a broken cluster can be destroyed
 	w, err := r.open(ctx, c, servers)
 	if err == nil {
+		names := slices.Concat(w.Want.Names(), rec.Strays)
+		if poolCreationFailed(ctx, req.State, ds) {
+			names = slices.DeleteFunc(names, func(name string) bool { return next.continues(c, name) })
+		}
 		w.Confirmed = rec.Confirmed
-		err = w.Remove(ctx, w.Platform, w.Want.Names())
+		err = w.Remove(ctx, w.Platform, names)
 		warn(w.Notices, ds)
 	}
 	if err != nil {
@@ -110,7 +116,7 @@ func poolObject(c config.Pool) env.Object {
 }
 
 // prepare returns the apply of a configuration, or nil after adding an error to ds.
-func (r *Pool) prepare(ctx context.Context, given tfsdk.Config, ds *diag.Diagnostics) *run.Pool {
+func (r *Pool) prepare(ctx context.Context, given tfsdk.Config, last poolRecord, ds *diag.Diagnostics) *run.Pool {
 	if ds.HasError() {
 		return nil
 	}
@@ -120,7 +126,7 @@ func (r *Pool) prepare(ctx context.Context, given tfsdk.Config, ds *diag.Diagnos
 		return nil
 	}
 	var w *run.Pool
-	servers, err := r.servers(ctx, c)
+	servers, err := r.servers(ctx, c, last)
 	if err == nil {
 		w, err = r.open(ctx, c, servers)
 	}

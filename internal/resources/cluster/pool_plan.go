@@ -24,15 +24,24 @@ import (
 // ModifyPlan implements resource.ResourceWithModifyPlan. While a value is unknown, so are the steps.
 func (r *Pool) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	ds := &resp.Diagnostics
-	if req.Plan.Raw.IsNull() || r.shared.env == nil {
+	if r.shared.env == nil {
 		return
+	}
+	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
+	if req.Plan.Raw.IsNull() {
+		if len(rec.Strays) > 0 {
+			ds.Append(diags.Warning(plan.StrayNotice(rec.Strays, "They are deleted with the pool.")))
+		}
+		return
+	}
+	if req.State.Raw.IsNull() {
+		planSuccessor(ctx, req.Config, resp)
 	}
 	ds.Append(omitted.Warnings(req.Plan.Raw, req.State.Raw)...)
 	r.shared.pinHostKeys(ctx, req.Private, ds)
 	c := model.PoolOf(req.Config.Raw)
 	was := model.PoolOf(req.State.Raw)
 	isNew := c.ClusterID != was.ClusterID || c.Name != was.Name
-	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
 	known := model.KnownPool(req.Config.Raw, req.State.Raw)
 	if taken := r.checkJoining(ctx, known, was, rec); taken != nil {
 		ds.Append(diags.Error(*taken))
@@ -59,7 +68,7 @@ func (r *Pool) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, r
 	old, _ := was.Spec() // it was validated before it was stored
 	u := plan.Update{ID: c.ClusterID, Old: rec.Parent.Complete(old), Want: rec.Parent.Complete(want), Recorded: &rec.Baseline,
 		SecretsChanged: c.SecretsVersion != was.SecretsVersion, SecretsOwed: rec.SecretsOwed}
-	r.planUpdate(ctx, u, !req.Plan.Raw.Equal(req.State.Raw), resp)
+	r.planUpdate(ctx, u, rec.Strays, rec.Failed || !req.Plan.Raw.Equal(req.State.Raw), resp)
 }
 
 // checkJoining refuses the nodes of another pool, which might delete them in the same apply. What cannot be observed now is
@@ -102,7 +111,7 @@ func (r *Pool) knownDestruction(ctx context.Context, known, was config.Pool, rec
 			run.ObservePlatform(ctx, p, u.Want.Platform(u.ID, "", nil), &seen)
 		}
 	}
-	ops := u.Operations(seen)
+	ops := append(u.Operations(seen), plan.RemoveStrays(want, rec.Strays)...)
 	all := ops.Warnings(u.Want)
 	if leaving := ops.Of(plan.KindLeave).Nodes(); len(leaving) > 0 {
 		all = append(all, problem.Error{What: "Nodes leave the pool", Why: "the apply removes " + strings.Join(leaving, ", "), Next: "To keep a node, add it to nodes again."})
@@ -111,7 +120,7 @@ func (r *Pool) knownDestruction(ctx context.Context, known, was config.Pool, rec
 }
 
 // planUpdate plans an existing pool. edited is set if its configuration has changed.
-func (r *Pool) planUpdate(ctx context.Context, u plan.Update, edited bool, resp *resource.ModifyPlanResponse) {
+func (r *Pool) planUpdate(ctx context.Context, u plan.Update, strays []string, edited bool, resp *resource.ModifyPlanResponse) {
 	ds := &resp.Diagnostics
 	var seen plan.Observation
 	if len(plan.Reconfigured(u.Old, u.Want)) > 0 {
@@ -124,7 +133,8 @@ func (r *Pool) planUpdate(ctx context.Context, u plan.Update, edited bool, resp 
 	}
 	report(u.CheckPlatform(seen), ds)
 	report(plan.Findings{Errors: plan.PoolRefusals(u.Old, u.Want)}, ds)
-	changes := edited || len(u.SecretsOwed) > 0 || len(plan.For(u.ID, u.Old, u.Want, *u.Recorded)) > 0
+	removals := plan.RemoveStrays(u.Want, strays)
+	changes := edited || len(removals) > 0 || len(u.SecretsOwed) > 0 || len(plan.For(u.ID, u.Old, u.Want, *u.Recorded)) > 0
 	upgrade, follows := r.shared.env.Changes.Of(u.ID)
 	if ds.HasError() || (!changes && !follows) {
 		return
@@ -132,18 +142,21 @@ func (r *Pool) planUpdate(ctx context.Context, u plan.Update, edited bool, resp 
 	// The steps that follow from the cluster's plan are not listed, because its second plan may differ from the first.
 	shown := types.ListUnknown(types.StringType)
 	if changes {
-		shown = listOf(ctx, u.Operations(seen).Summary(), ds)
+		shown = listOf(ctx, append(u.Operations(seen), removals...).Summary(), ds)
 	}
 	if upgrade.Sum != "" {
 		u.Recorded.Binary = upgrade.Sum
 		u.Recorded.BinaryVersion = upgrade.Version
 	}
-	ops := u.Operations(seen)
+	ops := append(u.Operations(seen), removals...)
 	planPoolApply(ctx, ops, shown, resp)
 	if !r.shared.env.Refreshed(poolID(u.ID, u.Want.Pool.Name)) { // Terraform would print the second plan's warnings after the work
 		return
 	}
 	warn(ops.Warnings(u.Want), ds)
+	if len(removals) > 0 {
+		ds.Append(diags.Warning(plan.StrayNotice(removals.Nodes(), "The apply removes them. To keep one, add it to nodes.")))
+	}
 	if follows {
 		ds.Append(diags.Warning(followNotice(upgrade)))
 	}

@@ -46,11 +46,25 @@ func PoolSchema(ctx context.Context) schema.Schema {
 	part("ssh", "user port", "Settings of existing machines. Required if the cluster has `ssh`.")
 	part("gce", "project zones network machine_type image boot_disk_type boot_disk_gb kms_key service_account scopes labels tags metadata "+
 		"resource_manager_tags ssh_via external_addresses user os_login block_project_ssh_keys public_key manage_firewall",
-		"Settings of the machines on Compute Engine. Required if the cluster has `gce`, whose `project`, `network` and `manage_firewall` it must repeat.")
+		"Settings of the machines on Compute Engine. By default, they are in the cluster's project, zones and network.")
+	maps.Copy(all["gce"].(schema.SingleNestedAttribute).Attributes, inheritedAttributes()) //nolint:forcetypeassert // part has just set it
 	maps.Copy(all, poolAttributes())
 	return schema.Schema{
 		MarkdownDescription: "Client nodes of a cluster that change in batches, and fail without affecting the cluster's resource or its keys.",
 		Attributes:          all,
+	}
+}
+
+// inheritedAttributes returns the attributes of "gce" that have a default in a pool.
+func inheritedAttributes() map[string]schema.Attribute {
+	optional := func(description string) schema.Attribute {
+		return schema.StringAttribute{Optional: true, MarkdownDescription: description}
+	}
+	return map[string]schema.Attribute{
+		"project":      optional("The cluster's project, which is also the default."),
+		"network":      optional("The cluster's network. Without it, the pool also inherits the servers' subnetworks, `ssh_via`, `external_addresses` and `manage_firewall`."),
+		"zones":        stringList("Zones across which nodes without a `zone` are spread. Changing the list does not move existing nodes. Default: those of the servers."),
+		"machine_type": optional("Default machine type of the nodes. A change stops the machines. Default `" + config.PoolMachineType + "`."),
 	}
 }
 
@@ -76,7 +90,7 @@ func poolAttributes() map[string]schema.Attribute {
 		"reboot_trigger": schema.StringAttribute{Optional: true,
 			MarkdownDescription: "With `ssh` or `gce`: an arbitrary string. A new value reboots every existing machine once, after its provisioning steps."},
 		"unready_nodes": schema.ListAttribute{ElementType: types.StringType, Computed: true,
-			MarkdownDescription: "Names of the nodes whose engine does not run or reaches no leader, sorted."},
+			MarkdownDescription: "Names of the nodes whose engine does not run or reaches no leader, sorted. It is null after a failed creation."},
 		"planned_operations": schema.ListAttribute{ElementType: types.StringType, Computed: true,
 			MarkdownDescription: "The steps of the planned apply, each with its nodes."},
 	}

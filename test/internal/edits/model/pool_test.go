@@ -104,3 +104,25 @@ func TestNewAccountTakesOneApply(t *testing.T) {
 		}
 	})
 }
+
+// The test fails without plan.Network.complete.
+func TestPoolInheritsNetwork(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.GCE)
+		c := withNodeW(edits.GCE)
+		c.Values["gce.firewall_by_service_account"] = false
+		c.Values["gce.ssh_via"] = "internal"
+		c.Dependents = map[string]map[string]any{edits.PoolAddress: {"name": "web", "nodes": map[string]any{"w": map[string]any{}}}}
+		apply(t, w, c, edits.Interruption{})
+		if p := w.Plan(c); p.Refusal+p.Changes+w.Drift() != "" {
+			t.Errorf("the next plan: %s%s%s", p.Refusal, p.Changes, w.Drift())
+		}
+		server, client := w.Instance("a"), w.Instance("w")
+		if client.Zone != server.Zone || client.Subnetwork != server.Subnetwork || client.Via() != server.Via() {
+			t.Errorf("the pool has %+v, and the cluster %+v", client, server)
+		}
+		if client.Account != "" || server.Account == "" {
+			t.Errorf("the pool has the account %q, and the cluster %q", client.Account, server.Account)
+		}
+	})
+}

@@ -85,9 +85,11 @@ func (w *World) Plan(c edits.Config) edits.Plan {
 	defer p.exit()
 	tf := &w.terraform
 	tf.config = c
-	return p.planAll(func(address string) (tftypes.Value, error) {
+	plan := p.planAll(func(address string) (tftypes.Value, error) {
 		return w.evaluate(c, address, tf.instance(edits.ClusterAddress).planned), p.refresh(tf.instance(address))
 	})
+	w.checkShown(plan)
+	return plan
 }
 
 // planAll plans every resource. prepare refreshes one, and returns its configuration.
