@@ -80,7 +80,7 @@ func (a *Agent) takeTurn(ctx context.Context) (give func(), err error) {
 				why += ": " + doing.String()
 			}
 		}
-		return nil, &agentapi.Error{What: "the agent is busy", Why: why, Next: "Nothing was changed. Try again when GET /v1/status reports that the agent is idle."}
+		return nil, &agentapi.Error{What: "the agent is busy", Why: why, Next: "This step changed nothing. Try again when GET /v1/status reports that the agent is idle."}
 	}
 }
 

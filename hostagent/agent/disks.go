@@ -339,11 +339,11 @@ func refusalOf(refusals ...*disk.Refusal) *agentapi.Error {
 			why = fmt.Sprintf("%s: %s: want %s, found %s", r.Device, field, r.Want, r.Found)
 		}
 		if all == nil {
-			all = &agentapi.Error{What: "the disk of " + owner + " is refused, and nothing was changed", Why: why, Next: r.Next, Field: field, DiskAbsent: r.Absent}
+			all = &agentapi.Error{What: "the disk of " + owner + " is refused, and this step changed nothing", Why: why, Next: r.Next, Field: field, DiskAbsent: r.Absent}
 			continue
 		}
 		all.DiskAbsent = all.DiskAbsent && r.Absent
-		all.What, all.Why = "disks are refused, and nothing was changed", all.Why+"; "+why
+		all.What, all.Why = "disks are refused, and this step changed nothing", all.Why+"; "+why
 		if !strings.Contains(all.Next, r.Next) {
 			all.Next += " " + r.Next
 		}

@@ -170,7 +170,7 @@ func matches(w Want, got store.Identity) error {
 			return &agentapi.Error{
 				What:  "the directory " + w.Path + " is refused",
 				Why:   fmt.Sprintf("the store has %s %q, but this node has %q", f.name, f.got, f.want),
-				Next:  "Specify an empty directory, or this store's own. Nothing was changed.",
+				Next:  "Specify an empty directory, or this store's own. This step changed nothing.",
 				Field: w.Field + ".path",
 			}
 		}

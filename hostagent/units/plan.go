@@ -131,7 +131,7 @@ func (p *planner) file(f File) error {
 		return nil
 	case there && !ours(old.Text):
 		return &agentapi.Error{What: "the file " + f.Path + " is refused", Why: "it exists, but holdfast did not write it",
-			Next: "Inspect it, and move it elsewhere or convert it to a drop-in in " + f.Path + ".d. Nothing was changed.", Field: f.Path}
+			Next: "Inspect it, and move it elsewhere or convert it to a drop-in in " + f.Path + ".d. This step changed nothing.", Field: f.Path}
 	case there && f.Path == observerKeysPath:
 		p.why[f.Path] = "its keys or their restrictions differ"
 	case there:

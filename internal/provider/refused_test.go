@@ -98,7 +98,7 @@ func TestAccCreateRefused(t *testing.T) {
 				}
 			},
 			Config:      s.config(""),
-			ExpectError: errorPattern(`The cluster cannot be created here`, `the directory contains other files`, `thesis.txt`, `Set local.directory to an empty or a new directory; nothing was changed in this one.`),
+			ExpectError: errorPattern(`The cluster cannot be created here`, `the directory contains other files`, `thesis.txt`, `Set local.directory to an empty or a new directory; this one is unchanged.`),
 		}, {
 			PreConfig: func() {
 				if b, err := os.ReadFile(own); err != nil || string(b) != "years of work" {

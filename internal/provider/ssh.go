@@ -138,7 +138,7 @@ func access(ctx context.Context, o types.Object, ds *diag.Diagnostics) (a Access
 		ds.Append(m.ProxyCommand.ElementsAs(ctx, &a.Proxy, false)...)
 		if err := a.Proxy.Check(); err != nil {
 			p := problem.Error{What: "Invalid proxy command", Why: "ssh.proxy_command: " + err.Error(),
-				Next: "Name an installed program first, and each argument as a separate element. Nothing was changed."}
+				Next: "Name an installed program first, and each argument as a separate element. This step changed nothing."}
 			ds.AddAttributeError(path.Root("ssh").AtName("proxy_command"), p.What, problem.Detail(p))
 		}
 	}

@@ -65,7 +65,7 @@ func (f EngineFiles) CheckForeign(known bool) error {
 		return nil
 	}
 	return &agentapi.Error{What: "the node spec is refused", Why: path + " exists, but this agent did not write it",
-		Next: "Find out which engine it belongs to, and rename it. Nothing was changed."}
+		Next: "Find out which engine it belongs to, and rename it. This step changed nothing."}
 }
 
 // Write atomically and durably replaces the file at path, which is in f.Dir, with one that the engine can read.

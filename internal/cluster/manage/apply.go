@@ -133,7 +133,7 @@ func (c *Cluster) CheckDestroy(s *Observation) *problem.Error {
 		return &p
 	case s.ownership == nil || s.ownership.OwnerID != fileOwnerID:
 		return &problem.Error{What: "The cluster is managed by Terraform", Why: "it was created or last adopted by Terraform",
-			Next: "Destroy it with Terraform. To destroy it from here, adopt it first with holdfast cluster apply. Nothing was changed."}
+			Next: "Destroy it with Terraform. To destroy it from here, adopt it first with holdfast cluster apply. This step changed nothing."}
 	}
 	return nil
 }

@@ -54,5 +54,5 @@ func bounded(ctx context.Context, given, fallback time.Duration) (context.Contex
 }
 
 func unreachable(err error) problem.Error {
-	return problem.From("The machines of the cluster cannot be queried", err, "Nothing was changed.")
+	return problem.From("The machines of the cluster cannot be queried", err, "This step changed nothing.")
 }

@@ -146,7 +146,7 @@ func (c *Cluster) planResume(ctx context.Context, p *Plan) {
 	}
 	if err := p.seen.at.Preflight(ctx, c.Want.Platform(p.seen.ID, p.binary, nil)); err != nil {
 		for _, err := range run.Causes(err) {
-			p.refuse(problem.From("The cluster cannot be created here", err, "Nothing was changed."))
+			p.refuse(problem.From("The cluster cannot be created here", err, "This step changed nothing."))
 		}
 		return
 	}

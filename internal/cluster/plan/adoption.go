@@ -38,7 +38,7 @@ func CheckAdoption(d spec.Cluster, id string, was *platform.Ownership) *problem.
 	}
 	return &problem.Error{Field: "deletion_protection", What: "A protected cluster already exists at this location",
 		Why:  fmt.Sprintf("%s already holds the cluster %q (%s): %s, and deletion_protection = false", d.Location, d.Name, id, why),
-		Next: "To create a separate cluster, use another location. To adopt the existing one, for example after losing the state, set deletion_protection = true and apply; you can disable it afterwards. Nothing was changed."}
+		Next: "To create a separate cluster, use another location. To adopt the existing one, for example after losing the state, set deletion_protection = true and apply; you can disable it afterwards. This step changed nothing."}
 }
 
 // AdoptionSummary is the summary of AdoptionNotice.
@@ -80,7 +80,7 @@ func LocationTaken(d spec.Cluster, name string) problem.Error {
 func Protected(name string) problem.Error {
 	return problem.Error{Field: "deletion_protection", What: "The cluster is protected",
 		Why:  fmt.Sprintf("deletion_protection = true: the cluster %q and all its data would be destroyed", name),
-		Next: "Set deletion_protection = false and apply; then destroy. Nothing was changed."}
+		Next: "Set deletion_protection = false and apply; then destroy. This step changed nothing."}
 }
 
 // CheckAdoptedUnchanged refuses to adopt an existing cluster with a configuration that would also change it, because no plan would

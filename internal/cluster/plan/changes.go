@@ -82,7 +82,7 @@ func CheckForeignMachines(want spec.Cluster, known map[string]Known, machines ma
 	}
 	return &problem.Error{Field: "nodes", What: "A machine is not the expected node",
 		Why:  "A server with an empty log would vote as if nothing had been written:\n" + strings.Join(lines, "\n"),
-		Next: blankMachineAdvice + "set its replace_store to a new value, or remove the node and add it again under another name. To destroy the cluster, skip the refresh: terraform destroy -refresh=false. Nothing was changed."}
+		Next: blankMachineAdvice + "set its replace_store to a new value, or remove the node and add it again under another name. To destroy the cluster, skip the refresh: terraform destroy -refresh=false. This step changed nothing."}
 }
 
 func missing(from, in map[string]spec.Node) []string {

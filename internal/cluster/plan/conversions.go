@@ -42,7 +42,7 @@ func degraded(old, want spec.Cluster, known map[string]Known) *problem.Error {
 		if on := known[name].Stalled; len(on) > 0 {
 			return &problem.Error{Field: "raft_logstore.backend", What: "A data disk is stalled",
 				Why:  fmt.Sprintf("the data disk of %s hangs or fails (%s): no log can be converted until it recovers", name, strings.Join(on, ", ")),
-				Next: "Check that disk, and plan again when `holdfast status` shows that it responds. Nothing was changed."}
+				Next: "Check that disk, and plan again when `holdfast status` shows that it responds. This step changed nothing."}
 		}
 	}
 	down := stopped(want, known)
@@ -51,7 +51,7 @@ func degraded(old, want spec.Cluster, known map[string]Known) *problem.Error {
 	}
 	return &problem.Error{Field: "raft_logstore.backend", What: "The cluster is degraded",
 		Why:  fmt.Sprintf("the engine of %s is not running, and the log of %s would be converted: no other server may stop", strings.Join(down, ", "), strings.Join(names, ", ")),
-		Next: "Apply without the backend change first, which starts stopped engines. Nothing was changed."}
+		Next: "Apply without the backend change first, which starts stopped engines. This step changed nothing."}
 }
 
 // stopped returns the voters that hold data but whose engine is not running.

@@ -46,7 +46,7 @@ func BlockingProblems(pending observe.Pending) *problem.Error {
 	if len(lines) == 0 {
 		return nil
 	}
-	return &problem.Error{What: "An apply would fail", Why: strings.Join(lines, "\n"), Next: "Fix this first. Nothing was changed."}
+	return &problem.Error{What: "An apply would fail", Why: strings.Join(lines, "\n"), Next: "Fix this first. This step changed nothing."}
 }
 
 // NodeWarnings returns the problems that do not prevent nodes from converging to their specs, or nil.

@@ -25,7 +25,7 @@ func TestDryRun(t *testing.T) {
 		map[string]error{"d": &agentapi.Error{What: "the disks are refused", Why: "none fits", Next: "Add one."}}, Operations{{Node: "a", Text: "grow disk x"}})
 	want := []problem.Error{
 		{What: "An agent rejects this change", Why: "node d: the disks are refused: none fits", Next: "Add one."},
-		{What: "An apply would fail", Why: "node c: no disk fits: all are too small. Add one.", Next: "Fix this first. Nothing was changed."},
+		{What: "An apply would fail", Why: "node c: no disk fits: all are too small. Add one.", Next: "Fix this first. This step changed nothing."},
 		{What: "Part of the configuration will not work", Why: "node c: the backup directory is missing: /backup is not there. Make it.", Next: "The apply will succeed. You can fix the problem before or after it."},
 		{What: "This change modifies machines", Why: "This apply runs these operations on the machines:\n  node a: grow disk x\n  node a: disks: make ext4 on /dev/sdb\n  node b: provision: run step tune: it was never done"},
 	}

@@ -143,7 +143,7 @@ func (c foreignChange) refusal(what string) *problem.Error {
 	if len(c.replaced) > 0 {
 		p.Next += "If the machines are not being replaced, or if you accept the consequences, apply them first, with -target. "
 	}
-	p.Next += "Nothing was changed."
+	p.Next += "This step changed nothing."
 	return &p
 }
 

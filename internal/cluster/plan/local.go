@@ -48,7 +48,7 @@ func mayRelocate(old, want spec.Cluster, known map[string]Known) *problem.Error 
 		return nil
 	}
 	refuse := func(why, next string) *problem.Error {
-		return &problem.Error{Field: "nodes." + all[0] + ".data_disk_type", What: "This data disk cannot be replaced now", Why: why, Next: next + " Nothing was changed."}
+		return &problem.Error{Field: "nodes." + all[0] + ".data_disk_type", What: "This data disk cannot be replaced now", Why: why, Next: next + " This step changed nothing."}
 	}
 	if len(all) > 1 {
 		return refuse(fmt.Sprintf("the data disks of %s would be replaced in one apply, and each node copies its data from the others", strings.Join(all, ", ")),

@@ -41,7 +41,7 @@ func mayLeave(old, want spec.Cluster) *problem.Error {
 			if address != "" && want.Location.Machines[other].Cluster() == address {
 				return &problem.Error{Field: "nodes", What: "These nodes cannot be removed now",
 					Why:  fmt.Sprintf("%s would get the address of %s (%s), which is a member until the new nodes have joined", other, name, address),
-					Next: "Use another address, or remove " + name + " in an apply of its own first. A node cannot be renamed. Nothing was changed."}
+					Next: "Use another address, or remove " + name + " in an apply of its own first. A node cannot be renamed. This step changed nothing."}
 			}
 		}
 	}
@@ -143,7 +143,7 @@ func checkRoleChanges(old, want spec.Cluster) []problem.Error {
 		}
 		at := "nodes." + name + ".server"
 		all = append(all, problem.Error{Field: at, What: "A node cannot change between server and client", Why: fmt.Sprintf("%s: %t → %t: %s", at, !was.Client, !is.Client, why),
-			Next: fmt.Sprintf("Remove node %s and apply; then add it with server = %t, and apply again. Nothing was changed.", name, !is.Client)})
+			Next: fmt.Sprintf("Remove node %s and apply; then add it with server = %t, and apply again. This step changed nothing.", name, !is.Client)})
 	}
 	return all
 }

@@ -107,7 +107,7 @@ func CheckFormerMachines(old, want spec.Cluster, former, current observe.Nodes) 
 	}
 	return &problem.Error{Field: "nodes", What: "A server still runs on its former machine",
 		Why:  "Two servers with one identity could lose acknowledged writes:\n" + strings.Join(lines, "\n"),
-		Next: "Correct the address, or stop the former machine and attach its disks to the new one. Do not use create_before_destroy for the machines, or copies of their disks. Nothing was changed."}
+		Next: "Correct the address, or stop the former machine and attach its disks to the new one. Do not use create_before_destroy for the machines, or copies of their disks. This step changed nothing."}
 }
 
 // Relocated returns the sorted names of the servers that may be on other machines: those that were replaced, and those

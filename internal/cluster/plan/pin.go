@@ -78,7 +78,7 @@ func ChooseBuild(want spec.Cluster, local, installed Build) (Build, error) {
 func NoPinnedBinary(pin, why string) *problem.Error {
 	return &problem.Error{Field: "binary_version", What: "The pinned version is not available", Err: ErrNoPinnedBinary,
 		Why:  fmt.Sprintf("binary_version is %s, but %s", pin, why),
-		Next: "Set binary to the path of holdfast " + pin + " for Linux, or change binary_version. Nothing was changed."}
+		Next: "Set binary to the path of holdfast " + pin + " for Linux, or change binary_version. This step changed nothing."}
 }
 
 // CheckPinned returns an error if want uses anything that the binary of its pinned version lacks.
@@ -89,7 +89,7 @@ func CheckPinned(binary build.Support, want spec.Cluster) error {
 	}
 	return &problem.Error{Field: "binary_version", What: "The pinned version is too old for this configuration", Err: ErrBinaryTooOld,
 		Why:  "binary_version is " + want.BinaryVersion + ":\n  " + strings.Join(lacks, "\n  "),
-		Next: "Raise binary_version, or remove those attributes. Nothing was changed."}
+		Next: "Raise binary_version, or remove those attributes. This step changed nothing."}
 }
 
 // UnknownPin refuses a version that is not known until something has been destroyed. destroyed says what.

@@ -193,7 +193,7 @@ func checkMovedToPool(old, want spec.Cluster) (all []problem.Error) {
 	for _, name := range servers(old, missing(old.Nodes, want.Nodes)) {
 		if slices.Contains(want.MovedToPool, name) {
 			all = append(all, problem.Error{Field: "moved_to_pool", What: "A server cannot move to a pool", Why: name + " is a server, and a pool has only client nodes",
-				Next: "Remove it from moved_to_pool. Nothing was changed."})
+				Next: "Remove it from moved_to_pool. This step changed nothing."})
 		}
 	}
 	return all

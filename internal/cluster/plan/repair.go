@@ -41,7 +41,7 @@ func MayRepair(want spec.Cluster, repairs []string, nodes []Node) *problem.Error
 	}
 	name := repairs[0]
 	refuse := func(why, next string) *problem.Error {
-		return &problem.Error{Field: "nodes." + name + ".replace_store", What: "This store cannot be replaced now", Why: why, Next: next + " Nothing was changed."}
+		return &problem.Error{Field: "nodes." + name + ".replace_store", What: "This store cannot be replaced now", Why: why, Next: next + " This step changed nothing."}
 	}
 	if len(repairs) > 1 {
 		return refuse(fmt.Sprintf("the stores of %s would be replaced in one apply, and each server copies its data from the others", strings.Join(repairs, ", ")),

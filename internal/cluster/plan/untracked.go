@@ -39,5 +39,5 @@ func (u Update) checkUntracked(members []string) *problem.Error {
 	return &problem.Error{Field: "nodes", What: "The cluster has servers that the state lacks",
 		Why: strings.Join(names, ", ") + " joined in an apply whose state was not saved. Ignoring a member could cost the quorum",
 		Next: "Add them to nodes again and apply; a later apply can remove them. If their machines are gone, remove them with " +
-			"holdfast operator raft remove-peer. Nothing was changed."}
+			"holdfast operator raft remove-peer. This step changed nothing."}
 }

@@ -156,7 +156,7 @@ func (u Update) Refusals(seen Observation) (f Findings) {
 	f.Errors = Certain(append(f.Errors, present(mayMove(u.Old, u.Want, seen.Nodes))...), u.Unknown)
 	otherMachines := u.Observable().Location.String() != u.Old.Location.String() // otherwise the refresh reported their error
 	if seen.MachinesErr != nil && otherMachines && !u.MachinesUnknown() {
-		f.Errors = append(f.Errors, problem.From("The machines cannot be used for the cluster", seen.MachinesErr, "Nothing was changed."))
+		f.Errors = append(f.Errors, problem.From("The machines cannot be used for the cluster", seen.MachinesErr, "This step changed nothing."))
 	}
 	f.Errors = append(f.Errors, present(u.checkUntracked(seen.Members), u.checkDeletedFirst(seen.Members), u.checkForeignMachines(seen.Machines))...)
 	f.Errors = append(f.Errors, present(seen.Owners.CheckJoining(u.Joining()), u.checkUnknownPin())...)
@@ -172,7 +172,7 @@ func (u Update) checkForeignMachines(machines map[string]platform.Machine) *prob
 	}
 	if p != nil && len(values) > 0 {
 		p.Next = blankMachineAdvice + "set " + strings.Join(values, " and ") + ", or remove the node and add it again under another name. " +
-			"A value is valid only for this machine, until it reboots. Nothing was changed."
+			"A value is valid only for this machine, until it reboots. This step changed nothing."
 	}
 	return p
 }
@@ -200,12 +200,12 @@ func (u Update) CheckPlatform(seen Observation) (f Findings) {
 	case u.Recorded == nil:
 		f.Warnings = append(f.Warnings, PlatformUnanswered(u.Want, seen.Unanswered))
 	case len(u.Recorded.Settled(Reconfigured(u.Old, u.Want))) > 0:
-		f.Errors = append(f.Errors, problem.From(NoCloud, seen.Unanswered, "The steps for the new configuration are unknown. Nothing was changed."))
+		f.Errors = append(f.Errors, problem.From(NoCloud, seen.Unanswered, "The steps for the new configuration are unknown. This step changed nothing."))
 	}
 	for _, err := range seen.PlatformErrs {
-		p := problem.From("This change cannot be applied", err, "Nothing was changed.")
+		p := problem.From("This change cannot be applied", err, "This step changed nothing.")
 		if u.Want.Cloud != nil {
-			p = problem.From("This change cannot be applied on Compute Engine", err, "Nothing was changed.")
+			p = problem.From("This change cannot be applied on Compute Engine", err, "This step changed nothing.")
 			if reflect.DeepEqual(u.Old.Cloud, u.Want.Cloud) { // no edit can be reverted, and the error blocks a destroy too
 				p.Next = strings.TrimSpace(p.Next + " " + DestroyHint)
 			}

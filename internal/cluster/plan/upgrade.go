@@ -98,7 +98,7 @@ func CheckBinary(binary build.Support, want spec.Cluster, f Formats) *problem.Er
 	}
 	return &problem.Error{Field: "binary", What: "The downgrade cannot be checked", Err: ErrLevelUnknown,
 		Why:  fmt.Sprintf("The binary supports format level %d and may be older than the installed one, but too few servers report which formats the cluster uses", binary.Level),
-		Next: "Apply with the installed version first, so that the servers respond, and then change the binary. Nothing was changed."}
+		Next: "Apply with the installed version first, so that the servers respond, and then change the binary. This step changed nothing."}
 }
 
 // CheckConfiguration returns why a binary cannot run a new cluster, or nil.
@@ -117,7 +117,7 @@ func LearnsByUpgrade(n observe.Node, want spec.Cluster, sum string) bool {
 
 func tooOld(lacks []string, next string) *problem.Error {
 	return &problem.Error{Field: "binary", What: "The binary is too old for this cluster", Err: ErrBinaryTooOld,
-		Why: "The binary cannot serve the cluster:\n  " + strings.Join(lacks, "\n  "), Next: next + " Nothing was changed."}
+		Why: "The binary cannot serve the cluster:\n  " + strings.Join(lacks, "\n  "), Next: next + " This step changed nothing."}
 }
 
 // lackedBy lists the parts of a configuration that a binary does not support. An older agent would refuse them in a new

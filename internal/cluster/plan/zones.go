@@ -55,7 +55,7 @@ func CheckZones(old, want spec.Cluster) *problem.Error {
 	}
 	return &problem.Error{Field: "gce.zones", What: "The zones of new nodes cannot be determined",
 		Why:  "these nodes specify no zone, and Compute Engine, or a zone in which they may already exist, does not respond: " + strings.Join(names, ", "),
-		Next: "Plan again when https://status.cloud.google.com reports that it has recovered, or set the zone of each: nodes." + names[0] + ".zone. Nothing was changed."}
+		Next: "Plan again when https://status.cloud.google.com reports that it has recovered, or set the zone of each: nodes." + names[0] + ".zone. This step changed nothing."}
 }
 
 // zoneNotice returns the warning of OneZone, but only if the voters or their zones change.

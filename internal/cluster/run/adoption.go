@@ -112,7 +112,7 @@ func NewID(ctx context.Context, p platform.Platform, d spec.Cluster) (id string,
 	name, id, ok, err := Find(ctx, p, d)
 	switch {
 	case err != nil:
-		return "", false, new(problem.From("The cluster cannot be created here", err, "Nothing was changed."))
+		return "", false, new(problem.From("The cluster cannot be created here", err, "This step changed nothing."))
 	case ok && name != d.Name:
 		return "", false, new(plan.LocationTaken(d, name))
 	case ok:

@@ -41,7 +41,7 @@ func CheckBinary(ctx context.Context, p platform.Platform, id string, want spec.
 		support = *running
 	case err != nil:
 		return &problem.Error{Field: "binary", What: "The binary cannot be checked", Why: "The formats that it supports cannot be determined: " + err.Error(), Err: err,
-			Next: build.InstallHint("") + " Nothing was changed."}
+			Next: build.InstallHint("") + " This step changed nothing."}
 	}
 	return plan.CheckBinary(support, want, plan.Formats{Nodes: nodes, Levels: levels(ctx, p, nodes)})
 }

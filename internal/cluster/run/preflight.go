@@ -119,7 +119,7 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 			}
 			all.notice(problem.From(silent, err, "It must be reachable before an apply."))
 		} else {
-			all.refuse(problem.From(what, err, "Nothing was changed."))
+			all.refuse(problem.From(what, err, "This step changed nothing."))
 		}
 	}
 	if p := plan.CheckZones(spec.Cluster{}, all.Want); p != nil && len(all.Refused) == 0 {

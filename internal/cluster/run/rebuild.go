@@ -49,7 +49,7 @@ func (w *Apply) Rebuild(ctx context.Context, ownerID string) error {
 	case was.Rebuilding(ownerID): // the disks are those of the interrupted rebuild
 		w.Adopted = true
 	default:
-		return &problem.Error{What: plan.StaleSummary, Why: "the plan restores a lost cluster, but a server may have its data again", Err: err, Next: "Plan again. Nothing was changed."}
+		return &problem.Error{What: plan.StaleSummary, Why: "the plan restores a lost cluster, but a server may have its data again", Err: err, Next: "Plan again. This step changed nothing."}
 	}
 	if err := w.Platform.Preflight(ctx, asked); err != nil {
 		return err
@@ -74,7 +74,7 @@ func CheckRemains(want spec.Cluster, remains []string) *problem.Error {
 	return &problem.Error{Field: "restore_from", What: "The restore could delete the backups", Err: ErrBackupsOnRemains,
 		Why: "a file:// destination may be on what the restore deletes first: " + strings.Join(remains, ", "),
 		Next: "Copy the newest backup to the machine that runs Terraform, and set restore_from to the path of that file. " +
-			"If the backups are stored elsewhere, you can instead delete these resources yourself. Nothing was changed."}
+			"If the backups are stored elsewhere, you can instead delete these resources yourself. This step changed nothing."}
 }
 
 // mayDeleteBackups reports whether the only backups may be on disks that a rebuild deletes.

@@ -32,7 +32,7 @@ func CheckSnapshot(want spec.Cluster) *problem.Error {
 		if refused == nil {
 			return nil
 		}
-		p.Why, p.Next = "invalid backup destination: "+refused.Why, refused.Next+" Nothing was changed."
+		p.Why, p.Next = "invalid backup destination: "+refused.Why, refused.Next+" This step changed nothing."
 		return &p
 	}
 	f, err := os.Open(from)
@@ -47,10 +47,10 @@ func CheckSnapshot(want spec.Cluster) *problem.Error {
 		return nil
 	}
 	if needsIdentity(err) {
-		p.Why, p.Next = from+": "+err.Error(), setIdentity+" Nothing was changed."
+		p.Why, p.Next = from+": "+err.Error(), setIdentity+" This step changed nothing."
 		return &p
 	}
-	p.Why, p.Next = err.Error(), "Specify a file that `holdfast snapshot save` wrote, or a backup destination. Nothing was changed."
+	p.Why, p.Next = err.Error(), "Specify a file that `holdfast snapshot save` wrote, or a backup destination. This step changed nothing."
 	if errors.Is(err, api.ErrNoSnapshot) || errors.Is(err, backupcrypt.ErrDamaged) {
 		p.Why = from + ": " + p.Why
 	}

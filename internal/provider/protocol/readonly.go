@@ -22,7 +22,7 @@ func (s *server) refusal(action string) []*tfprotov6.Diagnostic {
 		return nil
 	}
 	return []*tfprotov6.Diagnostic{{Severity: tfprotov6.DiagnosticSeverityError, Summary: "The provider is read-only",
-		Detail: "With read_only or HOLDFAST_READ_ONLY, it cannot " + action + ".\n\nUnset both, and use an operator's credentials. Nothing was changed."}}
+		Detail: "With read_only or HOLDFAST_READ_ONLY, it cannot " + action + ".\n\nUnset both, and use an operator's credentials. This step changed nothing."}}
 }
 
 func (s *server) ImportResourceState(ctx context.Context, req *tfprotov6.ImportResourceStateRequest) (*tfprotov6.ImportResourceStateResponse, error) {

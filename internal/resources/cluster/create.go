@@ -57,7 +57,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	if w.Adopted {
 		var err error
 		if was, err = w.Platform.Ownership(limited, w.ID); err != nil {
-			fail(problem.From("The cluster cannot be created here", err, "Nothing was changed."))
+			fail(problem.From("The cluster cannot be created here", err, "This step changed nothing."))
 			return
 		}
 		if p := plan.CheckAdoption(w.Want, w.ID, was); p != nil {
@@ -70,7 +70,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		}
 		refused := found.Conflicts
 		if err != nil {
-			refused = append(refused, problem.From("The cluster cannot be created here", err, "Nothing was changed."))
+			refused = append(refused, problem.From("The cluster cannot be created here", err, "This step changed nothing."))
 		}
 		for _, p := range refused {
 			fail(p)
@@ -92,7 +92,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		w.Ownership.Revision = 0
 	}
 	if err := w.Platform.Preflight(limited, w.Want.Platform(w.ID, w.Binary, nil)); err != nil {
-		fail(problem.From("The cluster cannot be created here", err, "Nothing was changed."))
+		fail(problem.From("The cluster cannot be created here", err, "This step changed nothing."))
 		return
 	}
 

@@ -75,7 +75,7 @@ func mayDelete(ctx context.Context, p platform.Platform, m *model.Cluster, where
 		mine.save(ctx, resp.Private, &resp.Diagnostics)
 		refusal = plan.AdoptedElsewhere(m.Name.ValueString(), where.String())
 		refusal.What = "The cluster is not destroyed"
-		refusal.Next = "Nothing was destroyed, and the next plan removes it from this state. If this apply was meant to replace the cluster, the new resource adopted the old cluster: with create_before_destroy it is created first, " +
+		refusal.Next = "The cluster was not destroyed, and the next plan removes it from this state. If this apply was meant to replace the cluster, the new resource adopted the old cluster: with create_before_destroy it is created first, " +
 			"at the same location. Remove create_before_destroy, also from resources that depend on the cluster, and replace it again."
 	case protected(m.DeletionProtection.ValueBool() && !mine.Destroying, recorded, loss):
 		refusal = plan.Protected(m.Name.ValueString())
@@ -89,7 +89,7 @@ func mayDelete(ctx context.Context, p platform.Platform, m *model.Cluster, where
 // notDestroyed is the error of a destroy that could not inspect the cluster.
 func notDestroyed(err error) problem.Error {
 	p := problem.From("The cluster could not be destroyed", err, "")
-	p.Next = join(p.Next, "Nothing was destroyed. "+stateRmHint)
+	p.Next = join(p.Next, "The cluster is unchanged. "+stateRmHint)
 	return p
 }
 

@@ -52,7 +52,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 		f, err = find(ctx, p, where)
 	}
 	if err != nil {
-		resp.Diagnostics.Append(diags.Error(problem.From("The cluster cannot be imported", err, "Nothing was changed.")))
+		resp.Diagnostics.Append(diags.Error(problem.From("The cluster cannot be imported", err, "This step changed nothing.")))
 		return
 	}
 	set := func(name string, v any) {
@@ -101,7 +101,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	set("server", config.Server{LeaveOnTerminate: d.ServerRules.LeaveOnTerminate, SkipLeaveOnInterrupt: !d.ServerRules.LeaveOnInterrupt, RejoinAfterLeave: d.ServerRules.RejoinAfterLeave})
 	recorded, err := p.Ownership(ctx, f.id)
 	if err != nil {
-		resp.Diagnostics.Append(diags.Error(problem.From("The cluster cannot be imported", err, "Nothing was changed.")))
+		resp.Diagnostics.Append(diags.Error(problem.From("The cluster cannot be imported", err, "This step changed nothing.")))
 		return
 	}
 	protected := f.Cloud == nil || f.Cloud.DeletionProtection // Compute Engine machines also record the protection

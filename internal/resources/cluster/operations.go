@@ -56,7 +56,7 @@ func (r *Resource) cloudMoved(ctx context.Context, c change, rec record) *proble
 	}
 	current := r.cloud(ctx, c, c.Old)
 	if current.Unanswered != nil {
-		return new(problem.From(plan.NoCloud, current.Unanswered, "Nothing was changed."))
+		return new(problem.From(plan.NoCloud, current.Unanswered, "This step changed nothing."))
 	}
 	moved := platform.Pending{}
 	for _, name := range names {
@@ -70,7 +70,7 @@ func (r *Resource) cloudMoved(ctx context.Context, c change, rec record) *proble
 	return &problem.Error{What: plan.StaleSummary, Why: lines(moved.Lines()), Next: planAgain}
 }
 
-const planAgain = "Nothing was changed. Plan again, without -refresh=false, and apply the new plan."
+const planAgain = "This step changed nothing. Plan again, without -refresh=false, and apply the new plan."
 
 // stale returns an error if the cluster now needs operations with effects that the approved ones do not show.
 func (r *Resource) stale(ctx context.Context, c change, last record, approved plan.Operations) *problem.Error {
@@ -105,7 +105,7 @@ func (r *Resource) checkJoining(ctx context.Context, c change) *problem.Error {
 		owners, err = run.OwnersOf(ctx, p, c.ID, c.Joining())
 	}
 	if err != nil {
-		return new(problem.From("The new nodes cannot be inspected", err, "Nothing was changed."))
+		return new(problem.From("The new nodes cannot be inspected", err, "This step changed nothing."))
 	}
 	return owners.CheckJoining(c.Joining())
 }

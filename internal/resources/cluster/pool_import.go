@@ -30,7 +30,7 @@ func (r *Pool) ImportState(ctx context.Context, req resource.ImportStateRequest,
 	ds := &resp.Diagnostics
 	f, servers, err := r.find(ctx, req.ID)
 	if err != nil {
-		ds.Append(diags.Error(problem.From("The pool cannot be imported", err, "Nothing was changed.")))
+		ds.Append(diags.Error(problem.From("The pool cannot be imported", err, "This step changed nothing.")))
 		return
 	}
 	// The attributes are first set in the state of a cluster, which has the types of package config.

@@ -151,7 +151,7 @@ func (r *Resource) leaving(old spec.Cluster, now spec.Location, ops plan.Operati
 	l.Clients = slices.DeleteFunc(names, func(name string) bool { return !old.Nodes[name].Client })
 	var err error
 	if l.From, err = r.env.Open(withCurrentMachines(old.Location, now)); err != nil {
-		ds.Append(diags.Error(problem.From("The nodes to remove cannot be reached", err, "Nothing was changed.")))
+		ds.Append(diags.Error(problem.From("The nodes to remove cannot be reached", err, "This step changed nothing.")))
 	}
 	return l
 }

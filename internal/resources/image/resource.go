@@ -160,7 +160,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		}
 	}
 	if err != nil && !errors.Is(err, env.ErrUnknown) {
-		resp.Diagnostics.Append(diags.Error(problem.From("The image cannot be created", err, "Nothing was changed.")))
+		resp.Diagnostics.Append(diags.Error(problem.From("The image cannot be created", err, "This step changed nothing.")))
 	}
 }
 

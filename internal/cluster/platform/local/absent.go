@@ -30,7 +30,7 @@ func absent(fstab, path string) (bool, error) {
 	}
 	hidden := func(format string, args ...any) (bool, error) {
 		return false, &problem.Cause{What: path + " cannot be found", Err: fmt.Errorf("%w: %s", errHidden, fmt.Sprintf(format, args...)),
-			Next: "Mount that file system. If it is permanently lost, remove the link or the entry in " + fstab + ". Nothing was changed."}
+			Next: "Mount that file system. If it is permanently lost, remove the link or the entry in " + fstab + ". This step changed nothing."}
 	}
 	for at := path; at != "/"; at = filepath.Dir(at) {
 		if target, err := os.Readlink(at); err == nil {

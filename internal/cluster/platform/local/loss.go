@@ -76,7 +76,7 @@ func (l *Local) Reset(ctx context.Context, c platform.Cluster, progress func(str
 	}
 	if i := slices.IndexFunc(running, func(p process) bool { return p.role == roleEngine }); i >= 0 {
 		return &problem.Cause{What: "the cluster in " + l.dir + " is not recreated", Err: fmt.Errorf("%w: %v", errEngineRuns, running[i]),
-			Next: "If it responds, save its data with holdfast snapshot save. Then stop the agents and engines, and apply again. Nothing was changed."}
+			Next: "If it responds, save its data with holdfast snapshot save. Then stop the agents and engines, and apply again. This step changed nothing."}
 	}
 	if err := l.Preflight(ctx, c); err != nil { // the side disks are deleted next
 		return err

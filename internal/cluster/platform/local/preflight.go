@@ -66,7 +66,7 @@ func (l *Local) Preflight(_ context.Context, c platform.Cluster) error {
 // checkFileSystem checks that the file system of the cluster's directory is writable, allows execution and has the
 // given number of bytes free.
 func (l *Local) checkFileSystem(need int64) error {
-	const elsewhere = "Set local.directory to a directory on another disk, or change the mount options of this one; nothing was changed."
+	const elsewhere = "Set local.directory to a directory on another disk, or change the mount options of this one; this step changed nothing."
 	dir := l.dir
 	for {
 		if _, err := os.Stat(dir); err == nil || dir == "/" {

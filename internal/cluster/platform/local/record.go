@@ -205,11 +205,11 @@ func (l *Local) find() (*record, error) {
 
 // search reads the record, falling back to its copy and then to the cluster's leftovers.
 func (l *Local) search() (*record, error) {
-	const next = "Set local.directory to an empty or a new directory; nothing was changed in this one."
+	const next = "Set local.directory to an empty or a new directory; this one is unchanged."
 	b, err := os.ReadFile(l.recordPath())
 	if errors.Is(err, os.ErrPermission) {
 		return nil, &problem.Cause{What: "the directory " + l.dir + " cannot be used", Err: err,
-			Next: "If it contains a cluster, run as the user who created it, or as root. Otherwise set local.directory to another directory. Nothing was changed."}
+			Next: "If it contains a cluster, run as the user who created it, or as root. Otherwise set local.directory to another directory. This step changed nothing."}
 	}
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return nil, &problem.Cause{What: "the directory " + l.dir + " cannot be used", Err: err, Next: next}
@@ -241,9 +241,9 @@ func (l *Local) search() (*record, error) {
 		}
 	}
 	if damaged != nil {
-		next := "Use the provider that wrote it; nothing was changed."
+		next := "Use the provider that wrote it; this step changed nothing."
 		if errors.Is(damaged, errRecord) {
-			next = "Restore the file from a copy, or remove it: no process of the cluster is running. Nothing was changed."
+			next = "Restore the file from a copy, or remove it: no process of the cluster is running. This step changed nothing."
 		}
 		return nil, &problem.Cause{What: "the cluster in " + l.dir + " cannot be read", Err: damaged, Next: next}
 	}
@@ -321,9 +321,9 @@ func merge(rec *record, c platform.Cluster, mode string) (*record, error) {
 	}
 	switch {
 	case rec.Name != c.Name:
-		return nil, refuse(errOther, "its name", rec.Name, c.Name, "Set local.directory to another directory, or the name to "+rec.Name+"; nothing was changed.")
+		return nil, refuse(errOther, "its name", rec.Name, c.Name, "Set local.directory to another directory, or the name to "+rec.Name+"; this step changed nothing.")
 	case rec.ID != c.ID:
-		return nil, refuse(errOther, "its id", rec.ID, c.ID, "Import that one, or set local.directory to another directory; nothing was changed.")
+		return nil, refuse(errOther, "its id", rec.ID, c.ID, "Import that one, or set local.directory to another directory; this step changed nothing.")
 	case rec.Destroying:
 		return nil, refuse(errChanged, "its state", "partially destroyed (a destroy was interrupted)", "a cluster", "Run terraform destroy again to finish, then apply.")
 	case rec.Mode != mode:

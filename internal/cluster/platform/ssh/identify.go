@@ -196,7 +196,7 @@ func (f inspection) mayHaveAddress(address string) bool {
 // checkUsableAs returns an error unless the machine may be used as the given node of the cluster. The parameter ending lists
 // the IDs of clusters that will be destroyed first.
 func (f inspection) checkUsableAs(cluster agentapi.Cluster, node platform.Node, ending []string) error {
-	const elsewhere = "Use another machine, or destroy that cluster first; nothing was changed."
+	const elsewhere = "Use another machine, or destroy that cluster first; this step changed nothing."
 	refuse := func(err error, has claim, next string) error {
 		return &problem.Cause{What: f.address + " is not used",
 			Err: fmt.Errorf("%w: it is node %s of cluster %s (%s), but node %s of %s (%s) is requested",
@@ -215,13 +215,13 @@ func (f inspection) checkUsableAs(cluster agentapi.Cluster, node platform.Node, 
 		return &problem.Cause{What: f.address + " is not used",
 			Err: fmt.Errorf("%w: node %s holds data, but this machine has none of it%s", errBlank, node.Name, f.otherDisks()),
 			Next: "Correct the address. If the machine was reinstalled, attach the node's data disk, or restore its " + stateDir + ". If its data is lost, " +
-				"set nodes." + node.Name + ".replace_store to a new value: the server then rejoins with an empty store. " + platform.RestoreAdvice + " Nothing was changed."}
+				"set nodes." + node.Name + ".replace_store to a new value: the server then rejoins with an empty store. " + platform.RestoreAdvice + " This step changed nothing."}
 	case has == nil:
 		return nil
 	case has.Cluster != cluster:
 		return refuse(errOther, *has, elsewhere)
 	case has.Node != node.Name:
-		return refuse(errOtherNode, *has, "Assign each node its original machine; nothing was changed.")
+		return refuse(errOtherNode, *has, "Assign each node its original machine; this step changed nothing.")
 	}
 	return nil
 }
@@ -317,7 +317,7 @@ func (as answers) owningCluster() (cluster agentapi.Cluster, ok bool, err error)
 			return agentapi.Cluster{}, false, &problem.Cause{What: "the machines do not form one cluster",
 				Err: fmt.Errorf("%w: that of node %s to %s (%s), that of node %s to %s (%s)", errDisagree,
 					first.Node, first.Cluster.Name, first.Cluster.ID, name, has.Cluster.Name, has.Cluster.ID),
-				Next: "Specify the machines of one cluster, or destroy the cluster that is no longer needed; nothing was changed."}
+				Next: "Specify the machines of one cluster, or destroy the cluster that is no longer needed; this step changed nothing."}
 		case has.Node != name:
 			return agentapi.Cluster{}, false, nodeError{name, as[name].checkUsableAs(has.Cluster, platform.Node{Name: name}, nil)}
 		}

@@ -107,7 +107,7 @@ func (as answers) sharedMachines() errs {
 		key := [2]string{a.machine, a.boot}
 		if other, ok := seen[key]; ok {
 			all.add(name, &problem.Cause{What: "it has no machine of its own", Err: fmt.Errorf("%w: its address and that of node %s both lead to the machine with the machine id %s", errTwice, other, a.machine),
-				Next: "Every node needs a machine of its own; nothing was changed."})
+				Next: "Every node needs a machine of its own; this step changed nothing."})
 			continue
 		}
 		seen[key] = name

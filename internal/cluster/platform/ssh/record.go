@@ -126,9 +126,9 @@ func decodeRecord(b []byte) (*record, error) {
 
 // unreadable adds advice to the error of a record that cannot be decoded.
 func unreadable(address string, err error) error {
-	next := "Use the provider that wrote it; nothing was changed."
+	next := "Use the provider that wrote it; this step changed nothing."
 	if errors.Is(err, errRecord) {
-		next = "Restore the file from a copy; nothing was changed. Without one, and if the machine holds nothing that is needed: run holdfast agent remove there, and remove the file."
+		next = "Restore the file from a copy; this step changed nothing. Without one, and if the machine holds nothing that is needed: run holdfast agent remove there, and remove the file."
 	}
 	return &problem.Cause{What: recordPath + " of " + address + " cannot be read", Err: err, Next: next}
 }

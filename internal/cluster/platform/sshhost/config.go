@@ -155,7 +155,7 @@ func (c Config) validate() error {
 		}
 		if field, err := e.validate(); err != nil {
 			return &problem.Cause{What: "a machine cannot be reached over SSH with this configuration",
-				Err: fmt.Errorf("%w: %s%s: %w", ErrConfig, where, field, err), Next: "Correct it; nothing was changed."}
+				Err: fmt.Errorf("%w: %s%s: %w", ErrConfig, where, field, err), Next: "Correct it; this step changed nothing."}
 		}
 	}
 	if len(c.Proxy) == 0 {
@@ -167,7 +167,7 @@ func (c Config) validate() error {
 	}
 	if _, err := c.Proxy.expand(first); err != nil {
 		return &problem.Cause{What: "the proxy command cannot be used", Err: fmt.Errorf("%w: %w", ErrConfig, err),
-			Next: "Correct the command, or configure a separate provider for these machines. Nothing was changed."}
+			Next: "Correct the command, or configure a separate provider for these machines. This step changed nothing."}
 	}
 	return nil
 }

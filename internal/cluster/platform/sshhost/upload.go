@@ -148,7 +148,7 @@ func (h *Host) uploadOnce(ctx context.Context, c *connection, u upload, sudo boo
 	result, err := h.run(ctx, c, Command{What: what, Script: WithFsync(probeScript), Env: u.environment(nil)}, sudo)
 	if exitCode(err) == 21 {
 		return Installed{}, &problem.Cause{What: u.Path + " cannot be installed on " + h.cfg.Address,
-			Err: errors.New("the path exists and is not a regular file"), Next: "Move it away, or choose another path; nothing was changed."}
+			Err: errors.New("the path exists and is not a regular file"), Next: "Move it away, or choose another path; this step changed nothing."}
 	}
 	if err != nil {
 		return Installed{}, err

@@ -291,5 +291,5 @@ func ClusterID(cluster string, have Observed) (string, error) {
 		return ids[0], nil
 	}
 	return "", &problem.Cause{What: "the identity of cluster " + cluster + " is ambiguous", Err: fmt.Errorf("%w: %v", errTwice, ids),
-		Next: "Remove the labels that start with holdfast- from resources that do not belong to the cluster. Nothing was changed."}
+		Next: "Remove the labels that start with holdfast- from resources that do not belong to the cluster. This step changed nothing."}
 }

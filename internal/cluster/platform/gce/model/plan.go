@@ -38,7 +38,7 @@ func PlanFor(want Wanted, have Observed) (Plan, error) {
 	for _, id := range have.ids() {
 		if id != want.ID {
 			all.Add(&problem.Cause{What: "the cluster's name is taken in the project", Err: fmt.Errorf("%w: %s", ErrOtherCluster, id),
-				Next: "Use another name, or import that cluster. Nothing was changed."})
+				Next: "Use another name, or import that cluster. This step changed nothing."})
 		}
 	}
 	have = have.Of(want.ID)
@@ -143,7 +143,7 @@ func (o Observed) partsOf(name string) (*Instance, map[string]Disk, error) {
 	disks := map[string]Disk{}
 	twice := func(a, b string) error {
 		return &problem.Cause{What: "the node's resources are ambiguous", Err: fmt.Errorf("%w: %s and %s", errTwice, a, b),
-			Next: "Remove the labels that start with holdfast- from the one that does not belong to the cluster. Nothing was changed."}
+			Next: "Remove the labels that start with holdfast- from the one that does not belong to the cluster. This step changed nothing."}
 	}
 	for _, i := range o.Instances {
 		if i.Node() != name {

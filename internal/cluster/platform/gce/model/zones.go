@@ -81,5 +81,5 @@ func (o Observed) CheckComplete(what string) error {
 	default:
 		in = append(in, "its possible resources in "+strings.Join(o.Unresponsive, ", "))
 	}
-	return &problem.Cause{What: what, Err: fmt.Errorf("%w: %s", ErrZoneUnresponsive, strings.Join(in, ", ")), Next: "Try again when the zone responds. Nothing was changed."}
+	return &problem.Cause{What: what, Err: fmt.Errorf("%w: %s", ErrZoneUnresponsive, strings.Join(in, ", ")), Next: "Try again when the zone responds. This step changed nothing."}
 }
