@@ -282,7 +282,7 @@ func settingsList() string {
 	for _, f := range settings.Families {
 		all = append(all, fmt.Sprintf("`%s`: %s (no default).", f.Pattern(), f.Help))
 	}
-	return strings.Join(all, " ") + " These are the defaults of a [new cluster](../guides/upgrades.md#steps-by-version)."
+	return strings.Join(all, " ") + " These are the defaults of a [new cluster](../guides/upgrades.md#defaults-of-upgraded-clusters)."
 }
 
 // shortDuration formats a duration without trailing zero units, such as "1h" for "1h0m0s".
