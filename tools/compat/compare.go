@@ -100,17 +100,19 @@ func (i today) Import(path string) (*types.Package, error) {
 	return nil, fmt.Errorf("package %s is gone", path)
 }
 
+// check type-checks a released package against the current versions of the others, and passes each error to report.
+func (r released) check(fset *token.FileSet, all map[string]*packages.Package, report func(error)) *types.Package {
+	conf := types.Config{Importer: today(all), IgnoreFuncBodies: true, Error: report}
+	p, _ := conf.Check(r.path, fset, []*ast.File{r.file}, nil)
+	return p
+}
+
 func changes(fset *token.FileSet, r released, now *types.Package, all map[string]*packages.Package) (gone []string) {
-	conf := types.Config{
-		Importer:         today(all),
-		IgnoreFuncBodies: true,
-		Error: func(err error) { // the release refers to a name that another package has lost
-			if e, ok := errors.AsType[types.Error](err); ok && !e.Soft { // a generic function without a body is a soft error
-				gone = append(gone, e.Msg)
-			}
-		},
-	}
-	old, _ := conf.Check(r.path, fset, []*ast.File{r.file}, nil) // each error went to conf.Error
+	old := r.check(fset, all, func(err error) { // the release refers to a name that another package has lost
+		if e, ok := errors.AsType[types.Error](err); ok && !e.Soft { // a generic function without a body is a soft error
+			gone = append(gone, e.Msg)
+		}
+	})
 	if moved := movedTypes(old, now); len(moved) > 0 {
 		here, err := rehoused(now, moved, all)
 		if err != nil {
