@@ -65,6 +65,7 @@ func (e *Endpoints) Self(w http.ResponseWriter, r *http.Request, p *request.Para
 		stats["consul"] = map[string]string{"server": "false", "known_servers": strconv.Itoa(liveServers)}
 	} else {
 		stats["consul"], stats["raft"] = serverStats(&s, p.Partition, known)
+		stats["consul"]["known_datacenters"] = strconv.Itoa(1 + len(e.node.Datacenters()))
 	}
 	return request.WriteJSON(w, struct {
 		Config      config
@@ -100,7 +101,7 @@ func serverStats(s *api.NodeStores, partition string, servers []contract.Member)
 	}
 	number := func(n uint64) string { return strconv.FormatUint(n, 10) }
 	consul = map[string]string{
-		"server": "true", "bootstrap": "false", "known_datacenters": "1", "leader": strconv.FormatBool(part.State == "Leader"), "leader_addr": part.LeaderAddr,
+		"server": "true", "bootstrap": "false", "leader": strconv.FormatBool(part.State == "Leader"), "leader_addr": part.LeaderAddr,
 	}
 	raft = map[string]string{
 		"state": part.State, "term": number(part.Term), "commit_index": number(part.CommitIndex), "applied_index": number(part.AppliedIndex),
