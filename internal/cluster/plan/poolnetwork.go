@@ -13,15 +13,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// Network is what a pool on Compute Engine can inherit from the servers. It has nothing that grants a permission: their service
-// account may read and delete backups.
+// Network is what a pool on Compute Engine can inherit from the servers. It omits their service account, which may read
+// and delete backups, and their external addresses.
 type Network struct {
 	Name  string   `json:"name"`
 	Zones []string `json:"zones"`
 	// Subnetworks has one for each region.
 	Subnetworks       map[string]string `json:"subnetworks,omitempty"`
 	SSHVia            machines.Via      `json:"ssh_via,omitempty"`
-	External          bool              `json:"external,omitempty"`
 	UnmanagedFirewall bool              `json:"unmanaged_firewall,omitempty"`
 	// ByServiceAccount is set if the firewall rules admit only machines with the servers' account.
 	ByServiceAccount bool `json:"by_service_account,omitempty"`
@@ -29,7 +28,7 @@ type Network struct {
 
 // NetworkOf returns the network of the servers' machines.
 func NetworkOf(servers machines.Cluster) *Network {
-	n := &Network{Name: servers.Network, Subnetworks: map[string]string{}, SSHVia: servers.SSHVia, External: servers.External,
+	n := &Network{Name: servers.Network, Subnetworks: map[string]string{}, SSHVia: servers.SSHVia,
 		UnmanagedFirewall: servers.UnmanagedFirewall, ByServiceAccount: servers.ByServiceAccount}
 	for _, name := range slices.Sorted(maps.Keys(servers.Nodes)) {
 		node := servers.Nodes[name]
@@ -54,14 +53,8 @@ func (n *Network) After(earlier *Network) *Network {
 	return &next
 }
 
-// inheritsNetwork reports whether a node of the pool has no network of its own. Only such a pool inherits anything but zones, so
-// one that an earlier release has accepted keeps its meaning.
-func inheritsNetwork(pool *machines.Cluster) bool {
-	lacksSubnetwork := func(n machines.Node) bool { return n.Subnetwork == "" }
-	return pool.Network == "" && slices.ContainsFunc(slices.Collect(maps.Values(pool.Nodes)), lacksSubnetwork)
-}
-
-// complete returns the machines of the pool d, with the settings that it leaves to the cluster. n may be nil.
+// complete returns the machines of the pool d, with the settings that it leaves to the cluster. n may be nil. Earlier releases
+// required a zone and a network for each node, so a pool that they accepted inherits nothing.
 func (n *Network) complete(d spec.Cluster) *machines.Cluster {
 	if n == nil || d.Cloud == nil {
 		return d.Cloud
@@ -70,37 +63,22 @@ func (n *Network) complete(d spec.Cluster) *machines.Cluster {
 	if len(pool.Zones) == 0 && len(d.Unplaced()) > 0 {
 		pool.Zones = n.Zones
 	}
-	if !inheritsNetwork(&pool) {
+	withSubnetwork := 0
+	for _, node := range pool.Nodes {
+		if node.Subnetwork != "" {
+			withSubnetwork++
+		}
+	}
+	if pool.Network != "" || withSubnetwork == len(pool.Nodes) {
 		return &pool
 	}
 	pool.Network = n.Name
-	if pool.SSHVia == "" && !pool.External {
+	pool.Subnetworks = n.Subnetworks
+	if withSubnetwork == 0 && pool.SSHVia == "" && !pool.External && n.SSHVia != machines.ViaExternal {
 		pool.SSHVia = n.SSHVia
-		pool.External = n.External
 	}
-	if !d.Pool.SetsFirewall {
+	if withSubnetwork == 0 && !d.Pool.SetsFirewall {
 		pool.UnmanagedFirewall = n.UnmanagedFirewall
 	}
-	pool.Nodes = maps.Clone(pool.Nodes)
-	for name, node := range pool.Nodes {
-		node.Subnetwork = cmp.Or(node.Subnetwork, n.subnetworkFor(node.Zone, pool.Zones))
-		pool.Nodes[name] = node
-	}
 	return new(pool.Canonical(d.Location.Project))
-}
-
-// subnetworkFor returns the subnetwork of a node in zone, or in any of zones if that is empty. It returns the empty string if
-// that depends on the placement, or if no server is in that region.
-func (n *Network) subnetworkFor(zone string, zones []string) string {
-	if zone != "" {
-		zones = []string{zone}
-	}
-	var regions []string
-	for _, z := range zones {
-		regions = append(regions, model.RegionOf(z))
-	}
-	if len(slices.Compact(regions)) != 1 {
-		return ""
-	}
-	return n.Subnetworks[regions[0]]
 }

@@ -52,8 +52,6 @@ type poolRecord struct {
 	SecretsOwed []string `json:"secrets_owed,omitempty"`
 	// Strays is as in plan.Parent.Strays.
 	Strays []string `json:"strays,omitempty"`
-	// Failed is set while the pool's creation has not succeeded; see pool_failed.go.
-	Failed bool `json:"failed,omitempty"`
 }
 
 // oweSecrets records which of the nodes that an apply has left unfinished may lack the current provisioning secrets.
@@ -109,6 +107,9 @@ func (r *Pool) read(ctx context.Context, req resource.ReadRequest, resp *resourc
 		return
 	}
 	seen := r.record(ctx, w, &resp.State, resp.Private, ds)
+	if poolCreationFailed(ctx, req.State, ds) {
+		markPoolFailed(ctx, &resp.State, ds)
+	}
 	if err := cmp.Or(seen.MachinesErr, seen.Unanswered); err != nil {
 		unobserved("The machines of the pool could not be observed", err)
 	}
@@ -195,7 +196,6 @@ func (r *Pool) record(ctx context.Context, w *run.Pool, state *tfsdk.State, in p
 	unrelated := func(name string) bool { return !w.Want.Nodes[name].Client } // a change of those would show as drift of the pool
 	parent.Nodes = slices.DeleteFunc(slices.Clone(parent.Nodes), unrelated)
 	next := poolRecord{Baseline: w.Servers.Baseline(last.Baseline, w.ID, w.Want, seen), Parent: parent, Name: w.Want.Pool.Name, SecretsOwed: last.SecretsOwed}
-	next.Failed = last.Failed
 	strays, err := w.Strays(ctx, seen)
 	if next.Strays = strays; err != nil || seen.MachinesErr != nil && len(strays) == 0 {
 		next.Strays = last.Strays
@@ -210,10 +210,6 @@ func (r *Pool) record(ctx context.Context, w *run.Pool, state *tfsdk.State, in p
 	r.shared.saveHostKeys(ctx, w.Want.Location, in, ds)
 	ready := seen.Nodes.Health().Ready
 	unready := slices.DeleteFunc(w.Want.Names(), func(name string) bool { return slices.Contains(ready, name) })
-	unready = nonNil(unready)
-	if next.Failed {
-		unready = nil
-	}
-	ds.Append(state.SetAttribute(ctx, path.Root("unready_nodes"), unready)...)
+	ds.Append(state.SetAttribute(ctx, path.Root("unready_nodes"), nonNil(unready))...)
 	return seen
 }

@@ -34,12 +34,12 @@ func (r *Pool) Create(ctx context.Context, req resource.CreateRequest, resp *res
 	w.Plan = plan.ForNew(w.Want)
 	err := w.Converge(ctx)
 	warn(w.Notices, ds)
-	store(ctx, resp.Private, recordKey, poolRecord{Failed: err != nil}, ds)
 	r.save(ctx, w, req.Plan, &resp.State, resp.Private, ds)
 	if rec, _ := load[poolRecord](ctx, resp.Private, recordKey, ds); len(rec.Strays) > 0 {
 		ds.Append(diags.Warning(plan.StrayNotice(rec.Strays, "The next plan shows their removal. To keep one, add it to nodes.")))
 	}
 	if err != nil {
+		markPoolFailed(ctx, &resp.State, ds)
 		p := problem.From(poolNotApplied, err, "")
 		p.Next = join(p.Next, "The next apply keeps the nodes that are still listed, although Terraform calls that a replacement.")
 		ds.Append(diags.Error(p))
@@ -61,7 +61,6 @@ func (r *Pool) Update(ctx context.Context, req resource.UpdateRequest, resp *res
 	w.Plan = approved
 	w.Confirmed = rec.Confirmed
 	err := w.Converge(ctx)
-	rec.Failed = false // the user has untainted the pool
 	rec.oweSecrets(w.Unfinished, model.PoolOf(req.Plan.Raw).SecretsVersion != old.SecretsVersion)
 	store(ctx, resp.Private, recordKey, rec, ds)
 	if leaving := approved.Of(plan.KindLeave).Nodes(); err == nil && len(leaving) > 0 {
@@ -100,7 +99,7 @@ func (r *Pool) Delete(ctx context.Context, req resource.DeleteRequest, resp *res
 	if err == nil {
 		names := slices.Concat(w.Want.Names(), rec.Strays)
 		if poolCreationFailed(ctx, req.State, ds) {
-			names = slices.DeleteFunc(names, func(name string) bool { return next.continues(c, name) })
+			names = next.leaves(c, names, ds)
 		}
 		w.Confirmed = rec.Confirmed
 		err = w.Remove(ctx, w.Platform, names)

@@ -16,6 +16,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // A pool whose creation has failed stays in the state, so that every plan shows its machines, even if its block is removed.
@@ -53,6 +55,11 @@ func takeSuccessor(ctx context.Context, from private, ds *diag.Diagnostics) succ
 	return next
 }
 
+// markPoolFailed records a failed creation in a state.
+func markPoolFailed(ctx context.Context, state *tfsdk.State, ds *diag.Diagnostics) {
+	ds.Append(state.SetAttribute(ctx, path.Root("unready_nodes"), types.ListNull(types.StringType))...)
+}
+
 // poolCreationFailed reports whether a state records a failed creation.
 func poolCreationFailed(ctx context.Context, state tfsdk.State, ds *diag.Diagnostics) bool {
 	var unready types.List
@@ -60,7 +67,12 @@ func poolCreationFailed(ctx context.Context, state tfsdk.State, ds *diag.Diagnos
 	return unready.IsNull()
 }
 
-// continues reports whether the successor takes over a node of the pool c, whose creation has failed.
-func (s successor) continues(c config.Pool, node string) bool {
-	return s.ClusterID == c.ClusterID && s.Name == c.Name && (s.Nodes == nil || slices.Contains(s.Nodes, node))
+// leaves returns those of the named nodes that the successor does not take over from the pool c, whose creation has failed.
+func (s successor) leaves(c config.Pool, names []string, ds *diag.Diagnostics) []string {
+	if s.ClusterID != c.ClusterID || s.Name != c.Name {
+		return names
+	}
+	ds.Append(diags.Warning(problem.Error{What: "The nodes of the failed creation are kept", Why: "the pool " + c.Name + " continues with those that it still lists",
+		Next: "If this apply has stopped before it has begun to create the pool, apply again before you remove its block. No state has these nodes until then."}))
+	return slices.DeleteFunc(names, func(name string) bool { return s.Nodes == nil || slices.Contains(s.Nodes, name) })
 }

@@ -28,10 +28,13 @@ func (r *Pool) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, r
 		return
 	}
 	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
+	c := model.PoolOf(req.Config.Raw)
+	was := model.PoolOf(req.State.Raw)
+	isNew := c.ClusterID != was.ClusterID || c.Name != was.Name // also true of a destroy, and of the second plan of a replacement
+	if isNew && len(rec.Strays) > 0 {
+		ds.Append(diags.Warning(plan.StrayNotice(rec.Strays, "They are deleted with the pool.")))
+	}
 	if req.Plan.Raw.IsNull() {
-		if len(rec.Strays) > 0 {
-			ds.Append(diags.Warning(plan.StrayNotice(rec.Strays, "They are deleted with the pool.")))
-		}
 		return
 	}
 	if req.State.Raw.IsNull() {
@@ -39,9 +42,6 @@ func (r *Pool) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, r
 	}
 	ds.Append(omitted.Warnings(req.Plan.Raw, req.State.Raw)...)
 	r.shared.pinHostKeys(ctx, req.Private, ds)
-	c := model.PoolOf(req.Config.Raw)
-	was := model.PoolOf(req.State.Raw)
-	isNew := c.ClusterID != was.ClusterID || c.Name != was.Name
 	known := model.KnownPool(req.Config.Raw, req.State.Raw)
 	if taken := r.checkJoining(ctx, known, was, rec); taken != nil {
 		ds.Append(diags.Error(*taken))
@@ -68,7 +68,7 @@ func (r *Pool) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, r
 	old, _ := was.Spec() // it was validated before it was stored
 	u := plan.Update{ID: c.ClusterID, Old: rec.Parent.Complete(old), Want: rec.Parent.Complete(want), Recorded: &rec.Baseline,
 		SecretsChanged: c.SecretsVersion != was.SecretsVersion, SecretsOwed: rec.SecretsOwed}
-	r.planUpdate(ctx, u, rec.Strays, rec.Failed || !req.Plan.Raw.Equal(req.State.Raw), resp)
+	r.planUpdate(ctx, u, rec.Strays, poolCreationFailed(ctx, req.State, ds) || !req.Plan.Raw.Equal(req.State.Raw), resp)
 }
 
 // checkJoining refuses the nodes of another pool, which might delete them in the same apply. What cannot be observed now is

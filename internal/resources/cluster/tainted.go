@@ -32,16 +32,14 @@ func noteUnplanned(ctx context.Context, e *env.Env, state tfsdk.State) {
 		return
 	}
 	e.Unplanned.Add(env.StoredCluster{ID: m.ID.ValueString(), Name: m.Name.ValueString(), Location: m.Location.ValueString(),
-		Protected: m.DeletionProtection.ValueBool()})
+		Protected: m.DeletionProtection.ValueBool(), Refreshed: e.Refreshed(m.ID.ValueString())})
 }
 
 // checkTainted reports whether the plan m of a new cluster replaces a tainted one, and refuses that if it is protected.
 func (r *Resource) checkTainted(ctx context.Context, m *model.Cluster, ds *diag.Diagnostics) bool {
 	var discarded diag.Diagnostics // the rest of the plan reports them
 	location := m.ServerLocation(ctx, m.Location, &discarded)
-	// An edit can change the location of a tainted cluster, or make it unknown. An apply has only known values, and plans no
-	// cluster that it leaves unchanged, so the name counts only after a refresh.
-	old := r.env.Unplanned.Replaced(ctx, m.Name.ValueString(), location.ValueString(), r.env.RefreshedAny())
+	old := r.env.Unplanned.Replaced(ctx, m.Name.ValueString(), location.ValueString())
 	switch {
 	case old == nil:
 		return false
@@ -49,8 +47,8 @@ func (r *Resource) checkTainted(ctx context.Context, m *model.Cluster, ds *diag.
 		ds.Append(diags.Error(problem.Error{Field: "deletion_protection", What: "The cluster is protected",
 			Why: fmt.Sprintf("the cluster %q is tainted, so it would be destroyed with all its data, and with the keys, tokens and pools that depend on it", old.Name),
 			Next: "Run terraform untaint. To replace the cluster, then set deletion_protection = false, apply, and taint it again. " +
-				"To give the resource another address, use a moved block."}))
-	case r.env.RefreshedAny():
+				"If a removed block forgets the cluster instead, apply that first, or use a moved block."}))
+	case old.Refreshed:
 		ds.Append(diags.Warning(problem.Error{What: "This change replaces an existing cluster",
 			Why:  fmt.Sprintf("the state has the cluster %q. If this plan destroys it, all its data is deleted, and the new cluster is empty", old.Name),
 			Next: "To keep the cluster, run terraform untaint. To give the resource another address, use a moved block."}))

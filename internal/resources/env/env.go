@@ -79,13 +79,6 @@ func (e *Env) Refreshed(id string) bool {
 	return e.mu.read[id]
 }
 
-// RefreshedAny reports whether this process has refreshed any cluster or pool.
-func (e *Env) RefreshedAny() bool {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return len(e.mu.read) > 0
-}
-
 // ClaimLocation records that a cluster is being created at l, and reports whether it is the first one there in this process. A
 // process serves one apply, whose resources are created concurrently.
 func (e *Env) ClaimLocation(l spec.Location) bool {

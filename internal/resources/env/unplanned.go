@@ -5,6 +5,7 @@ package env
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -21,6 +22,8 @@ type Unplanned struct {
 type StoredCluster struct {
 	ID, Name, Location string
 	Protected          bool
+	// Refreshed is false for a cluster that was only loaded: during an apply, with -refresh=false, or for a removed block.
+	Refreshed bool
 }
 
 type unplanned struct {
@@ -30,7 +33,7 @@ type unplanned struct {
 }
 
 // planDelay bounds the time between the refresh of a resource and its plan, which Terraform requests at once.
-const planDelay = 5 * time.Second
+const planDelay = 15 * time.Second
 
 // Add records a cluster.
 func (u *Unplanned) Add(c StoredCluster) {
@@ -53,21 +56,20 @@ func (u *Unplanned) Remove(id string) {
 	}
 }
 
-// Replaced returns the cluster that a new one replaces, or nil. That is the one at its location. If anywhere is set, it is
-// also one of the same name whose own plan does not follow.
-func (u *Unplanned) Replaced(ctx context.Context, name, location string, anywhere bool) *StoredCluster {
-	var namesakes []*unplanned
+// Replaced returns the cluster that a new one replaces, or nil. That is the one at its location. An edit can change the name and
+// the location of a tainted cluster, or make them unknown. So it is also a refreshed one whose own plan does not follow, if that
+// has the same name or is protected.
+func (u *Unplanned) Replaced(ctx context.Context, name, location string) *StoredCluster {
 	u.mu.Lock()
-	for _, c := range u.clusters {
-		if c.Location == location || anywhere && c.Name == name {
-			namesakes = append(namesakes, c)
-		}
-	}
+	all := slices.Collect(maps.Values(u.clusters))
 	u.mu.Unlock()
-	if i := slices.IndexFunc(namesakes, func(c *unplanned) bool { return c.Location == location }); i >= 0 {
-		return &namesakes[i].StoredCluster
+	if i := slices.IndexFunc(all, func(c *unplanned) bool { return c.Location == location }); i >= 0 {
+		return &all[i].StoredCluster
 	}
-	for _, c := range namesakes {
+	for _, c := range all {
+		if !c.Refreshed || c.Name != name && !c.Protected {
+			continue
+		}
 		select {
 		case <-c.removed:
 		case <-ctx.Done():

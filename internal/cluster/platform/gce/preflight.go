@@ -4,6 +4,7 @@
 package gce
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -263,7 +264,7 @@ func (f *preflightRun) checkNetwork() error {
 		return compute.WithAdvice(what, err)
 	}
 	for _, node := range f.c.Nodes {
-		if f.p.cfg.Nodes[node.Name].Subnetwork == "" && !n.GetAutoCreateSubnetworks() {
+		if f.p.cfg.SubnetworkPath(f.p.cfg.Nodes[node.Name]) == "" && !n.GetAutoCreateSubnetworks() {
 			return &problem.Cause{What: what, Err: errCustom, Next: "Specify the subnetwork of every node."}
 		}
 	}
@@ -272,7 +273,7 @@ func (f *preflightRun) checkNetwork() error {
 
 // subnetwork checks that a node's subnetwork exists in the right region and network.
 func (f *preflightRun) subnetwork(node string, n Node, at string) error {
-	what := "subnetwork " + n.Subnetwork + f.of(node)
+	what := "subnetwork " + cmp.Or(n.Subnetwork, f.p.cfg.SubnetworkPath(n)) + f.of(node)
 	if !strings.Contains(at, "/regions/"+model.RegionOf(n.Zone)+"/") {
 		return &problem.Cause{What: what, Err: fmt.Errorf("%w %s", errRegion, n.Zone), Next: "Specify one in " + model.RegionOf(n.Zone) + "."}
 	}
@@ -531,7 +532,7 @@ var (
 func (f *preflightRun) checkShared(host string) error {
 	cfg := f.p.cfg
 	what := "the network of project " + host
-	if slices.ContainsFunc(cfg.NodeNames(), func(node string) bool { return cfg.Nodes[node].Subnetwork == "" }) {
+	if slices.ContainsFunc(cfg.NodeNames(), func(node string) bool { return cfg.SubnetworkPath(cfg.Nodes[node]) == "" }) {
 		return &problem.Cause{What: what, Err: errSharedNet, Next: "Set the subnetwork of every node."}
 	}
 	attached, err := f.p.client.GetSharedVPCHost(f.ctx)

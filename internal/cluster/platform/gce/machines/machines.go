@@ -14,6 +14,8 @@ type Cluster struct {
 
 	// Network is a name or a path such as "global/networks/n". It may be omitted if every node has a subnetwork.
 	Network string
+	// Subnetworks has, by region, the path of the subnetwork for nodes that specify none.
+	Subnetworks map[string]string
 	// MachineType and Image are the defaults for nodes that specify none. Image is a path such as
 	// "projects/debian-cloud/global/images/family/debian-12".
 	MachineType string

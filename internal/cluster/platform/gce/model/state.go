@@ -300,7 +300,7 @@ func (c Config) node(p platform.Cluster, name, network string) WantedNode {
 func (c Config) SubnetworkPath(n Node) string {
 	switch {
 	case n.Subnetwork == "":
-		return ""
+		return c.Subnetworks[RegionOf(n.Zone)]
 	case strings.Contains(n.Subnetwork, "/"):
 		return PathOf(n.Subnetwork, c.Project)
 	}
