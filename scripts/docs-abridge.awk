@@ -6,12 +6,13 @@
 #   - The description in the front matter, which the page repeats, keeps its first sentence.
 #   - A nested attribute links to its schema by its name.
 #   - Nested schemas that are equal are printed once, and so are long attribute descriptions.
-#   - A long description that holdfast_kv also has, such as that of endpoints, becomes a link.
+#   - A long description that the page of a model also has becomes a link. The model of a pool is holdfast_cluster, and
+#     that of other pages is holdfast_kv.
 #   - The general notes on imports and write-only arguments are omitted: index.md has the version.
 #
 # It also adds the subcategory to the front matter.
 #
-# usage: awk -v kv=DOCS/resources/kv.md -v subcategory=NAME -f docs-abridge.awk PAGE
+# usage: awk -v model=UNABRIDGED-PAGE -v name=kv -v subcategory=NAME -f docs-abridge.awk PAGE
 
 # anchor returns the ID of the nested schema that an attribute's line refers to, or "".
 function anchor(s) {
@@ -38,7 +39,10 @@ function path(id) {
   return id
 }
 
-BEGIN { if (kv != ARGV[1]) while ((getline s < kv) > 0) if (s ~ /^- `/ && split(s, words, " ") > 20) common[s] }
+BEGIN {
+  if (ARGV[1] !~ "/docs/resources/" name ".md$")
+    while ((getline s < model) > 0) if (s ~ /^- `/ && split(description(s), words, " ") > 14) common[description(s)]
+}
 
 /^<a id="nestedatt--/ { split($0, quoted, "\""); section = quoted[2]; first[section] = NR; ids[++count] = section }
 /^## / { section = "" }
@@ -64,7 +68,7 @@ END {
 
     id = anchor(s)
     s = description(s)
-    if (s in common) s = substr(s, 1, index(s, ")")) " As in [`holdfast_kv`](../resources/kv.md#schema)."
+    if (s in common) s = substr(s, 1, index(s, ")")) " As in [`holdfast_" name "`](../resources/" name ".md#schema)."
     if (owner[n] != "" && s ~ /^- `/ && split(s, words, " ") > 20) {
       if (s in described) s = substr(s, 1, index(s, ")")) " As in [`" path(described[s]) "`](#" described[s] ")."
       else described[s] = owner[n]

@@ -34,10 +34,18 @@ subcategory() {
     kv*.md) echo Keys ;;
   esac
 }
+cp -r "$work/provider/docs/resources" "$work/unabridged"
 find "$work/provider/docs" -name '*.md' | while read -r page; do
-  awk -v kv="$work/provider/docs/resources/kv.md" -v subcategory="$(subcategory "$page")" -f "$root/scripts/docs-abridge.awk" "$page" >"$work/page"
+  model=kv
+  if [ "${page##*/}" = client_pool.md ]; then model=cluster; fi
+  awk -v model="$work/unabridged/$model.md" -v name=$model -v subcategory="$(subcategory "$page")" -f "$root/scripts/docs-abridge.awk" "$page" >"$work/page"
   cp "$work/page" "$page"
 done
+
+# The Terraform Registry resolves the relative links of the front page one level too high.
+sed -E 's#\]\((guides|resources|data-sources|ephemeral-resources)/#](https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/docs/\1/#g' \
+  "$work/provider/docs/index.md" >"$work/page"
+cp "$work/page" "$work/provider/docs/index.md"
 
 # The generated pages. Nothing else in docs/ is compared, written or removed.
 rendered=(index.md data-sources ephemeral-resources functions resources)

@@ -112,6 +112,9 @@ func TestRegistryPages(t *testing.T) {
 			t.Errorf("%s does not start with a page_title and a subcategory: add it to a guide, or else to scripts/docs.sh", name)
 		}
 		rewriteLinks(name, text, func(file, address string) string {
+			if !strings.Contains(address, ":") && name == "docs/index.md" {
+				t.Errorf("the front page has the relative link %s, which the Registry resolves one level too high", address)
+			}
 			if !strings.Contains(address, ":") && !registryPage.MatchString(file) {
 				t.Errorf("%s points at %s, which the Registry lacks: use %s%s", name, address, onMain, file)
 			}

@@ -117,7 +117,7 @@ variable "domain" {
 }
 
 variable "enable_agent_tls_for_checks" {
-  description = "Health checks trust the CAs of the cluster instead of the system`s, and present the certificate of their node."
+  description = "Health checks trust the CAs of the cluster instead of the system's, and present the certificate of their node."
   type        = bool
   default     = null
 }

@@ -4,12 +4,8 @@
 package model
 
 import (
-	"cmp"
 	"context"
-	"fmt"
 	"maps"
-	"strings"
-	"time"
 
 	"github.com/hashicorp/terraform-plugin-framework-timeouts/resource/timeouts"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
@@ -20,7 +16,6 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // Schema returns the schema of holdfast_cluster. The rules for its values are in package config, which [Validate] applies.
@@ -99,7 +94,8 @@ func Schema(ctx context.Context) schema.Schema {
 				ElementType: types.StringType, Optional: true,
 				MarkdownDescription: "Cluster settings by name. They are replicated and change without a restart. The map is authoritative: a setting changed " +
 					"outside Terraform shows as drift, and the next apply restores it. An omitted setting has its default, except that " +
-					"omitted ACL settings keep their values. Once set, an ACL setting cannot be removed from the map. " + settingsList() + " A threshold above `storage.max_sync_duration` turns failover off without a restart; a lower one turns it on again.",
+					"omitted ACL settings keep their values. Once set, an ACL setting cannot be removed from the map. " +
+					"[Settings](https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/docs/reference/settings.md#all-settings) has their names, values and defaults.",
 			},
 			"backup": backupAttribute(),
 			"log": object("Logging configuration of the engines.", map[string]schema.Attribute{
@@ -260,35 +256,4 @@ func (clientNeverVotes) PlanModifyBool(ctx context.Context, req planmodifier.Boo
 	case !server.IsNull() && !server.ValueBool():
 		resp.PlanValue = types.BoolValue(false)
 	}
-}
-
-// settingsList describes the settings for the documentation. It uses sentences because each attribute is rendered as a
-// list item, and a table would end the list.
-func settingsList() string {
-	var all []string
-	for _, s := range settings.All {
-		fallback := "default " + cmp.Or(s.Strict, s.Default(false))
-		if s.Default(true) != s.Default(false) {
-			fallback += ", with failover on " + s.Default(true)
-		}
-		values := shortDuration(s.Min) + " to " + shortDuration(s.Max)
-		if s.Choices != nil {
-			values = strings.Join(s.Choices, " or ")
-		} else if s.Kind == settings.KindCount {
-			values = fmt.Sprintf("%d to %d", s.MinCount, s.MaxCount)
-		}
-		all = append(all, fmt.Sprintf("`%s`: %s (%s; %s).", s.Name, s.Help, fallback, values))
-	}
-	for _, f := range settings.Families {
-		all = append(all, fmt.Sprintf("`%s`: %s (no default).", f.Pattern(), f.Help))
-	}
-	return strings.Join(all, " ") + " These are the defaults of a [new cluster](../guides/upgrades.md#defaults-of-upgraded-clusters)."
-}
-
-// shortDuration formats a duration without trailing zero units, such as "1h" for "1h0m0s".
-func shortDuration(d time.Duration) string {
-	if d == 0 {
-		return "0s"
-	}
-	return strings.TrimSuffix(strings.TrimSuffix(d.String(), "0s"), "0m")
 }

@@ -52,7 +52,7 @@ func attributesOf(t reflect.Type) map[string]schema.Attribute {
 	return all
 }
 
-var quotedRE = regexp.MustCompile(`'([^']+)'`)
+var quotedRE = regexp.MustCompile(`\B'([^']+)'\B`) // an apostrophe follows a letter
 
 func describeOption(tag reflect.StructTag) string {
 	text := tag.Get("doc")
