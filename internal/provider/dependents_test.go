@@ -91,6 +91,13 @@ func TestAccFailedPool(t *testing.T) {
 	tf.must(0, "apply", "-auto-approve")
 	kept := s.status("x").Engine.PID
 
+	tf.file("pool.tf", dependent("holdfast_client_pool", "renamed", "name = \"web\"\nnodes = { x = {}, y = {}, z = {} }"))
+	tf.requireOutput(tf.must(1, "plan"), "The pool cannot move between these resources", "moved block")
+	pool("x = {}, y = {}, z = {}")
+	tf.file("copy.tf", dependent("holdfast_client_pool", "copy", "name = \"web\"\nnodes = { w = {} }"))
+	tf.requireOutput(tf.must(1, "plan"), "Two resources manage one pool")
+	tf.file("copy.tf", "")
+
 	tf.editState("state", "rm", poolAddress)
 	other := s.takePort("y")
 	pool("x = {}, y = {}")

@@ -17,16 +17,43 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/omitted"
+	claims "github.com/holdfastdb/terraform-provider-holdfast/internal/resources/ownership"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// ModifyPlan implements resource.ResourceWithModifyPlan. While a value is unknown, so are the steps.
+// ModifyPlan implements resource.ResourceWithModifyPlan.
 func (r *Pool) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	ds := &resp.Diagnostics
 	if r.shared.env == nil {
 		return
 	}
+	r.plan(ctx, req, resp)
+	if !resp.Diagnostics.HasError() {
+		r.shared.env.EnterIntent(ctx, req, resp, poolIntent(model.PoolOf(req.State.Raw), model.PoolOf(req.Config.Raw)))
+	}
+}
+
+// poolIntent returns what a plan means for the ownership of pools. A pool that is absent or unknown has no name or no cluster.
+func poolIntent(was, is config.Pool) claims.Intent {
+	in := claims.Intent{Obstacle: "the destruction deletes its machines"}
+	had, wants := poolObject(was), poolObject(is)
+	if is.ClusterID != "" && is.Name != "" {
+		in.Owns = []claims.Scope{{Object: wants}}
+	}
+	switch {
+	case was.Name == "":
+	case had == wants:
+		in.Keeps = map[env.Object]bool{had: true}
+	default:
+		in.Drops = []env.Object{had}
+	}
+	return in
+}
+
+// plan plans the steps of a pool. While a value is unknown, so are they.
+func (r *Pool) plan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	ds := &resp.Diagnostics
 	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
 	c := model.PoolOf(req.Config.Raw)
 	was := model.PoolOf(req.State.Raw)

@@ -79,8 +79,8 @@ func (e *Env) ReachServers(ctx context.Context, local *LocalObject, location typ
 	return e.reachConfigured(ctx, local, location, id, serversOf)
 }
 
-// serversOf is the machineLister of a caller that needs no client node.
-func serversOf(p platform.Platform, ctx context.Context) (map[string]platform.Machine, error) { //nolint:revive // the order is that of a method expression
+// serversOf is the machineLister of a caller that needs no client node. Its parameters are those of a method expression.
+func serversOf(p platform.Platform, ctx context.Context) (map[string]platform.Machine, error) {
 	if at, ok := p.(*gce.Platform); ok { // the only platform that logs in to machines that its location does not list
 		return at.ObserveServers(ctx)
 	}
