@@ -26,7 +26,7 @@ func program(t *testing.T, name string) string {
 	}
 	path, err := exec.LookPath(name)
 	if err != nil {
-		t.Fatalf("%v: contributing/testing.md lists the programs that make testconsul needs", err)
+		t.Fatalf("%v: make testconsul installs it", err)
 	}
 	return path
 }

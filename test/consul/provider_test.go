@@ -38,7 +38,7 @@ func newWorkspace(t *testing.T) *workspace {
 		}
 	}
 	if plugins == "" {
-		t.Fatal("terraform-provider-consul is not on PATH: contributing/testing.md lists the programs that make testconsul needs")
+		t.Fatal("terraform-provider-consul is not on PATH: make testconsul installs it")
 	}
 	w := &workspace{dir: t.TempDir(), env: []string{
 		"TF_CLI_CONFIG_FILE=" + writeFile(t, "terraformrc", fmt.Sprintf("provider_installation {\ndev_overrides { \"hashicorp/consul\" = %q }\n}\n", plugins)),

@@ -52,7 +52,7 @@ func newShell(t *testing.T, programs ...string) *shell {
 	}
 	for _, name := range append(programs, "curl", "jq") {
 		if _, err := s.try("command -v " + name); err != nil {
-			t.Fatalf("%s is not on PATH: contributing/testing.md lists the programs that make testdocs needs", name)
+			t.Fatalf("%s is not on PATH: make testdocs installs it", name)
 		}
 	}
 	return s

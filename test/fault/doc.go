@@ -34,4 +34,38 @@
 //
 // Elections are not counted, progress is not judged while faults overlap, and damage passes through the page cache. No boot
 // disk stalls, and no clock is stepped.
+//
+// # Faults at random
+//
+// "make fault" runs clusters under random faults, both in the simulator and as real processes. It checks linearizability,
+// mutual exclusion, watches, ACL enforcement and progress. It also checks that no node registers a service that its token does
+// not allow, that all replicas are equal, and that "ready" and "healthy" imply that a write succeeds.
+//
+// Watchers, ?cached and DNS at client nodes must see only states that the catalog had, limited to what their token may read.
+// The index of a view must not decrease, and nothing that was written after a revocation may reach the revoked token. These
+// rules also apply to watchers of a key prefix, but an unchanged list may keep the index that the watcher sent. Only for
+// services must a default read fail once a revocation is acknowledged. A copy of a key prefix that follows the changes since an
+// index must equal the list at that index, also across a restore. The explanation of a DNS name follows the rules for DNS until
+// its token is revoked. It may then show a part of any one state, and must show nothing once the faults have ended. The
+// explanation of a lock must name its holder.
+//
+// The faults include kills, pauses and power cuts; the faults of one bad disk, except ignored flushes; zeroed blocks; and
+// packet loss that depends on direction or size. With real processes, a careless client also overloads a node for a few
+// seconds.
+//
+// In the simulator, a seed selects the cluster's configuration and four phases of about a minute: overlapping faults (random),
+// one fault for over a minute (lasting), corrupt files (damage), membership changes (membership) and recoveries (recovery). A
+// run continues after a failing seed, saves its schedule and journal as bin/fault-SEED.log, and lists all failing seeds at the
+// end.
+//
+// Real processes run with TLS, ACLs, a client node and both log backends, and are upgraded from the latest release if the clone
+// has its commit. As root, each has its own file systems, which are frozen and filled, and its own network namespace, whose
+// packets are delayed and dropped; this needs /dev/net/tun. Slow and hanging devices need /dev/fuse. A failing history saves
+// its journal and all logs as bin/fault-processes-SEED.log.
+//
+//	make fault                        # ten minutes
+//	make fault FAULT_TIME=8h          # overnight
+//	make fault FAULT_VIRTUAL=24h      # this much virtual time; real processes only if FAULT_TIME is also set
+//	make fault FAULT_SEED=4711        # replay a failed seed
+//	HOLDFAST_FAULT_PHASE=damage make fault    # only one kind of phase
 package fault

@@ -10,4 +10,16 @@
 //
 // The sequences, the configuration files and the verdict are pure functions. Only the test files start processes, each in a
 // network namespace of its own. "make testoperations" runs them, as root.
+//
+// # Running it
+//
+// A tour with every step runs in plain text, with TLS and default deny, and with client nodes of the latest release. The
+// night's seed adds three sequences. A failure prints its sequence, and saves the nodes' logs as bin/operations-*.log. A
+// generated sequence in which both programs get stuck counts as skipped.
+//
+//	make testoperations SEQUENCES=12    # every kind of discovery in each kind of cluster
+//	make testoperations SEQUENCE='list-one secure: replace s1, reboot c1 without s2'
+//
+// A sequence with an upgrade starts on the latest release, while Consul only restarts. Put Consul 1.21 on PATH, because 1.7.3
+// recovers from less, and so excuses more.
 package operations

@@ -3,7 +3,7 @@
 
 // Command overload measures how three servers with TLS, default-deny ACLs, 512 MiB and 1,024 file descriptors each
 // withstand one abusive client. The loads are generated from the route table and the list of listeners (plan.go), and
-// each round has a new cluster. contributing/testing.md describes the loads and what must hold.
+// each round has a new cluster. contributing/benchmarks.md describes the loads and what must hold.
 //
 // With -baseline it instead compares the throughput of two binaries or two settings, in alternating pairs of runs.
 //

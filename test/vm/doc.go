@@ -40,4 +40,16 @@
 // A power cut loses the guest's memory, but nothing that has reached its disks, so disks that ignore flushes are not
 // simulated. An attached NVMe disk cannot grow, because QEMU 7.2 does not support that. A guest waits 30 s for a
 // missing disk instead of systemd's default of 90 s.
+//
+// # Running the tests
+//
+// "make testvm" tests disk discovery, hot-plugging, growth, stalls and power failures in QEMU guests, and runs holdfast
+// provision and examples/ssh on them. It takes an hour on two cores without KVM (HOLDFAST_VM_ACCEL=kvm). The first run caches a
+// 450 MB image.
+//
+//	make testvm VM_ARGS="-run Cluster/reboot"    # selected tests
+//	make testvm-gce                              # examples/gce on QEMU guests
+//
+// "make testvm-short" covers provisioning, foreign disks, a reboot and a disk stall. The release tier includes "make testvm".
+// Also run it after a change to provisioning or disks.
 package vm

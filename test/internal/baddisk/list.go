@@ -6,6 +6,31 @@
 //
 // Cells crosses the lists. sim.TestDiskSweep runs their schedules in virtual time, and fault.TestDiskSample with real
 // processes. Random schedules draw from the same lists.
+//
+// # The sweep
+//
+// Each cell is a schedule for three servers with default raft timing. Its name has six parts: the fault, the place, the
+// situation, the role, the backend and the failover mode.
+//
+//	make testbaddisk                               # all 3,000 cells, at about a second of CPU time each
+//	make testbaddisk CELLS=truncated/journal       # a pattern for each part, as for go test -run
+//	HOLDFAST_SWEEP=all HOLDFAST_FAULT_TRACE=debug go test ./test/sim -v -run TestDiskSweep/stall/data-disk/all-up/leader/wal/side-disk
+//
+// Cells and second events without a damaged file, and a quarter of the random schedules, change no cluster setting
+// (no-settings). A cell also fails if its fault had no effect, and another test fails if a partition has a kind of file that is
+// not listed. "make test" runs a fixed selection that has every value, and every fault in every situation.
+//
+// Combinations that can have no effect are left out, such as a slow side disk that is idle. Files that no log backend reads,
+// other than the journal, get every pair of a role, a backend and a mode instead of all eight combinations.
+//
+// "make testbaddisk-processes" draws one cell for each fault, or runs CELLS, with real processes, TLS and ext4 on devices that
+// stall and lose power. Read errors, write errors and a read-only disk are injected inside the process. It allows 30 s for an
+// outage, because the machine may be busy.
+//
+// It also draws one schedule for each second event, except for copies and changes of members. There, a rolling restart is an
+// upgrade from the latest release, which the simulator cannot run. CELLS=full/data-disk/rolling-restart/during/3 selects by
+// fault, disk, event, moment and number of servers. Before the faults end, these schedules require a write only after a failure
+// or partition of peers.
 package baddisk
 
 import (

@@ -18,6 +18,28 @@
 //
 // The generator and the judge know only a [World]. Package model simulates one, and test/gce has one with Terraform and
 // containers.
+//
+// # Running it
+//
+// Each seed runs in three shapes: gce, ssh, and foreign, in which another provider deletes and creates the machines first, as
+// in the AWS and Azure modules.
+//
+//	make testedits                             # 50 seeds; the full tier runs three short sequences
+//	make testedits SHAPE=gce SEED=7 SEEDS=1    # a failure prints its seed and history
+//	make testedits-terraform SHAPE=gce SEED=7  # the first three of those edits, with real machines
+//
+// "make testedits" also runs a tour without faults, which makes each change of disks, logins, secrets, keys and the pool once.
+// SEED=0 selects it for "make testedits-terraform".
+//
+// The model runs the real provider and platforms in virtual time, against the emulator and simulated machines. Its agents,
+// engines and raft membership are simplified: there is one partition, and disks never fail. A seed fixes the edits and faults,
+// but not the order of concurrent requests, so repeat a seed whose failure follows an interruption.
+//
+// The model detects any moment without a quorum. With containers, an outage counts once every node has failed three writes in a
+// row, and rule 5 compares only the members and the keys. Containers have no backups, and their disks do not grow.
+//
+// No sequence has a death during an apply, a broken engine on a live machine, a dead node of a pool, ACL objects, an external
+// CA, a new format level or a released agent. To cover a new attribute, add a move to test/internal/edits/scope.go.
 package edits
 
 import "github.com/holdfastdb/terraform-provider-holdfast/engine/api"
