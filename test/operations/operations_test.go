@@ -30,7 +30,8 @@ var (
 // generatedSteps is the length of a generated sequence.
 const generatedSteps = 6
 
-// TestOperations runs the fixed sequences, and those of the night's sample.
+// TestOperations runs the fixed sequences, and those of the night's sample. "list-all: kill leader" loses the lock if client
+// nodes listen on port 8300, and rebuilt-unlisted is stuck if they follow a rebuilt cluster only at a configured address.
 func TestOperations(t *testing.T) {
 	programs := findPrograms(t)
 	// Unlike t.Parallel, a group starts the sequences in order, so that no tour runs alone at the end.
