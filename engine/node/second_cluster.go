@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/divergence"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/statehash"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 )
@@ -109,7 +110,7 @@ func (n *Node) checkUnwritten() error {
 	own := bootstrap.Origins{
 		Configured: n.access.OnlyConfigured,
 		Registers: func(node string) bool {
-			_, monitored := n.partitions[0].State().Catalog().CheckOf(node, contract.SerfHealth)
+			monitored := catalog.HasAgent(n.partitions[0].State().Catalog(), node)
 			return monitored || slices.ContainsFunc(members, func(m gossip.Member) bool { return m.Name == node })
 		},
 	}

@@ -128,7 +128,8 @@ func TestEmptiedSeedRejoins(t *testing.T) {
 	}
 }
 
-// Any write of a client keeps the second cluster's log in place. Each case fails without its check in bootstrap.Written.
+// Any write of a client keeps the second cluster's log in place. Each case fails without its check in bootstrap.Written, and
+// that of mq if any serfHealth check marks a member.
 func TestEmptiedSeedKeepsWrites(t *testing.T) {
 	t.Parallel()
 	for written, requests := range map[string][][2]string{
@@ -136,6 +137,7 @@ func TestEmptiedSeedKeepsWrites(t *testing.T) {
 		"tombstones":           {{"PUT /v1/kv/new", "v"}, {"DELETE /v1/kv/new", ""}},
 		"sessions":             {{"PUT /v1/session/create", `{"NodeChecks": []}`}},
 		"the external node db": {{"PUT /v1/catalog/register", `{"Node": "db", "Address": "10.0.0.9"}`}},
+		"the external node mq": {{"PUT /v1/catalog/register", `{"Node": "mq", "Address": "10.0.0.9", "Check": {"CheckID": "serfHealth", "Name": "up"}}`}},
 		"ACLs":                 {{"PUT /v1/acl/policy", `{"Name": "p"}`}},
 		"prepared_queries":     {{"POST /v1/query", `{"Name": "q", "Service": {"Service": "web"}}`}},
 		"settings":             nil,
