@@ -17,8 +17,9 @@ import (
 // olderStore returns the error for operations that are missing between the primary and its journal.
 func olderStore(format string, args ...any) error {
 	return damaged("%w: %s. Both are intact if the data disk was restored from a snapshot; otherwise one of the disks has lost writes. "+
-		"If the other servers cannot elect a leader, as when all were restored, run `holdfast operator accept-journal-loss` with the "+
-		"store's directory on every such server, and start them together: writes that all data disks lack are then lost",
+		"Start all other servers first: once they have a leader, this one can rejoin. Only if every server was restored or reports this, "+
+		"run `holdfast operator accept-journal-loss` with the store's directory on each, and start them together: "+
+		"votes and acknowledged writes that this data disk lacks may then be lost, even if another server has them",
 		vfs.ErrOlderStore, fmt.Sprintf(format, args...))
 }
 

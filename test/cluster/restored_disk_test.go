@@ -86,6 +86,11 @@ func TestAllDataDisksRestored(t *testing.T) {
 			if !errors.Is(err, vfs.ErrOlderStore) || !namesOne || strings.Contains(text, "corrupt") {
 				t.Fatalf("starting %s: %v", name, err)
 			}
+			before, after, _ := strings.Cut(text, "accept-journal-loss")
+			conditional := strings.Contains(before, "Start all other servers first") && strings.Contains(before, "Only if every server")
+			if !conditional || !strings.Contains(after, "acknowledged writes") {
+				t.Errorf("%s does not state the condition and the price of the consent: %v", name, err)
+			}
 		}
 		for _, name := range c.Names() {
 			if err := failover.AcceptJournalLoss(filepath.Join(c.Config(name).Stores[0].Path, "raft/default")); err != nil {

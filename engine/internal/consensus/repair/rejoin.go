@@ -59,7 +59,7 @@ func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 		err = membership.ErrRepairDisabled
 	}
 	leaderless := errors.Is(err, membership.ErrNoMajority) || errors.Is(err, membership.ErrNoOtherServer)
-	if leaderless && errors.Is(cause, vfs.ErrOlderStore) { // the cause names the consent
+	if leaderless && errors.Is(cause, vfs.ErrOlderStore) { // the cause names the next steps, and when the consent is safe
 		return fmt.Errorf("%w. Keep this store", err)
 	}
 	if err != nil {
