@@ -5,6 +5,7 @@ package gossip
 
 import (
 	"encoding/binary"
+	"errors"
 	"fmt"
 	"io"
 	"math/rand/v2"
@@ -16,6 +17,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/serf"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/sockerr"
 )
 
 // A node behind a firewall can join, because it opens that connection. It then receives no probe, is declared failed, and refutes
@@ -96,8 +99,9 @@ func (p *Pool) Unreachable() (all []Seed) {
 	return all
 }
 
-// checkReachability requests a callback whenever the node has reason to doubt that others reach it, until Close. A healthy pool
-// and an overloaded one both deliver packets, so neither causes requests.
+// checkReachability requests a callback whenever the node has reason to doubt that others reach it, until Close. Packets alone
+// prove little, because a stateful firewall admits those of earlier connections. The node must also have accepted a connection
+// since it was last suspected.
 func (p *Pool) checkReachability() {
 	t := p.transport.Load()
 	var server Seed // the last one that responded, which has the evidence
@@ -179,9 +183,20 @@ func (p *Pool) serveCallback(conn net.Conn, from string) {
 	case err == nil:
 		_ = back.Close() // it only had to open
 		response = calledBack
-	case inconclusive(err):
+	case !portBlocked(err):
 		return
 	}
 	p.recordCallback(node, err == nil)
 	_, _ = conn.Write([]byte{response}) // the node asks again
+}
+
+// portBlocked reports whether an error of Dial means that the network admits no TCP connection. A handshake that fails or times
+// out has passed the port, and a lack of resources on this machine proves nothing.
+func portBlocked(err error) bool {
+	op, ok := errors.AsType[*net.OpError](err)
+	if !ok || op.Op != "dial" {
+		return false
+	}
+	rejections := []error{sockerr.Refused, sockerr.HostUnreachable, sockerr.NetUnreachable, sockerr.HostDown, sockerr.Forbidden}
+	return op.Timeout() || slices.ContainsFunc(rejections, func(r error) bool { return errors.Is(op, r) })
 }

@@ -4,9 +4,17 @@
 package gossip
 
 import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"os"
 	"slices"
+	"syscall"
 	"testing"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/sockerr"
 )
 
 // expectUnreachable checks the names that some pools report together.
@@ -48,6 +56,48 @@ func TestUnreachableNode(t *testing.T) {
 				})
 			})
 		}
+	}
+}
+
+// Earlier connections still deliver packets, as behind a stateful firewall. The test fails if a refutation does not clear
+// transport.accepted.
+func TestPortIsClosedLater(t *testing.T) {
+	onLAN(t, func(t *testing.T, l *lan) {
+		a, x := l.start("a", "consul"), l.start("x", "node")
+		expectMembers(t, a, time.Minute, "a:alive x:alive")
+		l.closed.Store(addressOf("x"), true)
+		l.lossy.Store(true)
+		time.Sleep(3 * time.Second)
+		l.lossy.Store(false)
+		time.Sleep(30 * time.Second)
+		expectUnreachable(t, []string{"x", "x"}, a, x)
+	})
+}
+
+// TestOnlyABlockedPortIsReported fails if serveCallback counts every error.
+func TestOnlyABlockedPortIsReported(t *testing.T) {
+	dial := func(err error) error { return &net.OpError{Op: "dial", Err: os.NewSyscallError("connect", err)} }
+	for name, tc := range map[string]struct {
+		err  error
+		want []string
+	}{
+		"refused":               {dial(sockerr.Refused), []string{"x"}},
+		"rejected":              {dial(sockerr.HostUnreachable), []string{"x"}},
+		"no descriptors":        {dial(syscall.EMFILE), nil},
+		"no local port":         {dial(sockerr.AddrNotAvailable), nil},
+		"a refused certificate": {&net.OpError{Op: "remote error", Err: errors.New("tls: bad certificate")}, nil},
+		"slow TLS":              {fmt.Errorf("TLS: %w", context.DeadlineExceeded), nil},
+		"a slow handshake":      {&net.OpError{Op: "read", Err: os.ErrDeadlineExceeded}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			onLAN(t, func(t *testing.T, l *lan) {
+				l.dialErrors.Store(addressOf("x"), tc.err)
+				a, x := l.start("a", "consul"), l.start("x", "node")
+				time.Sleep(25 * time.Second)
+				expectUnreachable(t, tc.want, a)
+				expectUnreachable(t, tc.want, x)
+			})
+		})
 	}
 }
 

@@ -25,11 +25,15 @@ var knownWarnings = []struct {
 		"two nodes have the name $1: give each a unique name; until then, other nodes see only one of them"},
 }
 
+var refutation = regexp.MustCompile(`memberlist: Refuting a (suspect|dead) message`)
+
 const quietTime = 10 * time.Minute
 
 // translator forwards serf's log to an hclog.Logger.
 type translator struct {
 	log hclog.Logger
+	// refuted is called when the node refutes its failure, for which memberlist has no event. It may be nil, and must not block.
+	refuted func()
 
 	mu         sync.Mutex
 	lastLogged map[string]time.Time // when each warning was last logged; at most maxWarnings entries
@@ -40,6 +44,9 @@ const maxWarnings = 64
 // Write implements io.Writer. It gets one line at a time.
 func (t *translator) Write(b []byte) (int, error) {
 	line := string(bytes.TrimSpace(b))
+	if t.refuted != nil && refutation.MatchString(line) {
+		t.refuted()
+	}
 	for _, p := range knownWarnings {
 		if m := p.pattern.FindStringSubmatchIndex(line); m != nil {
 			text := string(p.pattern.ExpandString(nil, p.text, line, m))

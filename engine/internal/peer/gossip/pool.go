@@ -277,7 +277,7 @@ func (p *Pool) create() bool {
 // serfConfig returns serf's LAN defaults, scaled to Config.Probe.
 func (p *Pool) serfConfig(t *transport) *serf.Config {
 	probe := p.cfg.Probe
-	logger := log.New(&translator{log: p.log}, "", 0)
+	logger := log.New(&translator{log: p.log, refuted: func() { t.accepted.Store(false) }}, "", 0)
 	m := memberlist.DefaultLANConfig()
 	m.Transport, m.Logger, m.LogOutput = t, logger, nil
 	m.AdvertiseAddr, m.AdvertisePort, m.BindPort = t.ip.String(), t.port, t.port

@@ -28,6 +28,8 @@ type lan struct {
 	// closed has the addresses at which a firewall drops connections, and callbacks counts the requests for one.
 	closed    sync.Map
 	callbacks atomic.Int32
+	// dialErrors has the errors of new connections, by address.
+	dialErrors sync.Map
 
 	hasUDP     func(name string) bool // nil if no node has a socket
 	sockets    sync.Map               // by address
@@ -61,7 +63,10 @@ func (l *lan) start(name, role string) *Pool {
 			time.Sleep(time.Duration(l.nextDial.Swap(0)))
 			if _, closed := l.closed.Load(address); closed {
 				<-ctx.Done()
-				return nil, ctx.Err()
+				return nil, &net.OpError{Op: "dial", Err: ctx.Err()}
+			}
+			if err, fails := l.dialErrors.Load(address); fails {
+				return nil, err.(error)
 			}
 			to, ok := l.pools.Load(address)
 			if !ok {

@@ -66,7 +66,8 @@ type transport struct {
 
 	// callback serves a connection of the type forCallback. It may be nil, and is set before the first connection.
 	callback func(conn net.Conn, from string)
-	// accepted is set once another node has connected to this one, and delivered by each packet.
+	// accepted is set when another node connects to this one, and cleared when this one refutes its failure. Each packet sets
+	// delivered.
 	accepted, delivered atomic.Bool
 
 	mu struct {
