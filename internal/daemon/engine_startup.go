@@ -45,10 +45,10 @@ func startNode(ctx context.Context, c *config.Config, cfg node.Config) (runningN
 	return node.StartClient(cfg, c.Client.Dir)
 }
 
-// keepID replaces a cluster ID that was derived from the servers' addresses with the ID recorded in the stores. The two
-// differ if a server has changed its address since the stores were created.
+// keepID replaces derived IDs with those recorded in the stores. The cluster's differs if a server has changed its address
+// since the stores were created, and the node's if it was derived in a second cluster that the server has left.
 func keepID(c *config.Config) {
-	if !c.DerivedID {
+	if !c.DerivedID && hasAgent(c) {
 		return
 	}
 	for _, s := range c.Stores {
@@ -56,7 +56,12 @@ func keepID(c *config.Config) {
 		if err != nil || id.Cluster != c.Cluster.Name || id.Node != c.Node {
 			continue // node.Start reports the problem
 		}
-		setClusterID(c, id.ClusterID)
+		if c.DerivedID {
+			setClusterID(c, id.ClusterID)
+		}
+		if c.NodeID == config.NodeID(id.ClusterID, c.Node) {
+			c.NodeID = id.NodeID
+		}
 		return
 	}
 }
