@@ -21,7 +21,7 @@ type Client struct {
 	AwaitJoin bool
 	// Dir is where the node stores the list of known nodes. If it is empty, the list is not persisted.
 	Dir string
-	// Advertise is the host:port at which other nodes reach this node. The node listens for them on no other port.
+	// Advertise is the host:port at which other nodes reach this node.
 	Advertise string
 	// RequestLimits are the rates of this node. A spec has them only for servers.
 	RequestLimits agentapi.RequestLimits
@@ -59,18 +59,8 @@ func (f *File) clientSpec(c *Config) error {
 	}
 	c.NodeID = cmp.Or(f.NodeID, c.defaultNodeID())
 	c.DefaultName = f.NodeName == ""
-	c.Client.Advertise = net.JoinHostPort(cmp.Or(f.AdvertiseAddr, c.BindAddress), strconv.Itoa(f.clientPort(c)))
+	c.Client.Advertise = net.JoinHostPort(cmp.Or(f.AdvertiseAddr, c.BindAddress), strconv.Itoa(c.Ports.Server))
 	return nil
-}
-
-// clientPort returns the one port at which a client node accepts other nodes. A firewall for Consul admits only ports.serf_lan
-// on its machine, and a server on the same machine has ports.server.
-func (f *File) clientPort(c *Config) int {
-	if !f.likeConsul() || f.Ports.SerfLAN <= 0 {
-		return c.Ports.Server
-	}
-	c.ignore("a client node listens only on ports.serf_lan, unless that is -1", "ports.server")
-	return f.Ports.SerfLAN
 }
 
 // clientJoin sets the servers that a client node joins.

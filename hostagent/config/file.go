@@ -175,8 +175,8 @@ type Ports struct {
 	HTTP   int `json:"http,omitempty"`
 	HTTPS  int `json:"https,omitempty"`
 	DNS    int `json:"dns,omitempty"`
-	// SerfLAN is a second server port, for nodes that join at Consul's gossip port. With Consul's defaults, it replaces Server on a
-	// client node.
+	// SerfLAN is a second server port, for nodes that join at Consul's gossip port. With Consul's defaults, the engine uses it
+	// instead of Server on a new client node.
 	SerfLAN int `json:"serf_lan,omitempty"`
 	// SerfWAN is the port for the servers of other datacenters.
 	SerfWAN int `json:"serf_wan,omitempty"`

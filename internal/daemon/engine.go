@@ -219,6 +219,7 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 		return err
 	}
 	keepID(c)
+	recordClientPort(c, log)
 	cfg := nodeConfig(c, env.Version, log)
 	cfg.ConsulValues = env.Profile.Has(profile.ConsulValues)
 	cfg.Limits = limitsOf(c.EffectiveLimits(), memory.Bytes)

@@ -28,6 +28,7 @@ type loader struct {
 	// first makes only the first load create devDir, because a reload cannot change the data directory.
 	first    sync.Once
 	defaults storeDefaults
+	port     clientPort
 }
 
 func newLoader(env *command.Env, flags *flag.FlagSet, defaults config.Defaults) *loader {
@@ -126,6 +127,7 @@ func (l *loader) completeWith(said *config.Source, build func(*config.File) (*co
 	if err != nil {
 		return nil, err
 	}
+	l.port.choose(c)
 	dropUnsupportedWatches(c)
 	c.Invalid = dropInvalid(c)
 	c.Running = report

@@ -23,6 +23,8 @@ type Node struct {
 	Seed, Scripted bool
 	// Old means that Holdfast runs its latest release on this node.
 	Old bool
+	// Upgraded marks a client node that ran that release until an upgrade.
+	Upgraded bool
 }
 
 // A Layout is the nodes that should exist between two steps.
@@ -99,6 +101,7 @@ func (l Layout) After(step Step) Layout {
 				l.Hosts++
 			}
 			if step.Verb == Upgrade {
+				n.Upgraded = n.Upgraded || (n.Old && !n.Server && !l.sequence.OldClients)
 				n.Old = !n.Server && l.sequence.OldClients
 			}
 		}

@@ -1,0 +1,70 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package daemon
+
+import (
+	"errors"
+	"flag"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+)
+
+func loadConsulClient(t *testing.T, dir, ports string) *config.Config {
+	t.Helper()
+	l := newLoader(&command.Env{Getenv: func(string) string { return "" }}, flag.NewFlagSet("agent", flag.ContinueOnError), config.ConsulDefaults)
+	l.input.Fragments = []string{fmt.Sprintf("node_name = \"k\"\ndata_dir = %q\nports { %s }", dir, ports)}
+	c, err := l.load()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+// A client node has the same port at every start. The upgraded cases fail without hasRunAsClient, and the second start of a new
+// node fails without recordClientPort.
+func TestClientNodeKeepsItsPort(t *testing.T) {
+	for _, tc := range []struct {
+		name, ports, want string
+		files             []string
+	}{
+		{"new", "", "8301", nil},
+		{"new, with a file of the servers", "server = 9300", "8301", nil},
+		{"new, without a gossip port", "server = 9300 serf_lan = -1", "9300", nil},
+		{"a directory of Consul", "", "8301", []string{"node-id", "serf", "services", "acl-tokens.json"}},
+		{"upgraded", "", "8300", []string{"members.json"}},
+		{"upgraded, with its own ports", "server = 9300 serf_lan = 9301", "9300", []string{"config-checked"}},
+		{"upgraded, and moved by an operator", "", "8301", []string{"members.json", "use-serf-lan"}},
+	} {
+		dir := filepath.Join(t.TempDir(), "data")
+		create := func(name string) {
+			if err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, name), nil, 0o600)); err != nil {
+				t.Fatal(err)
+			}
+		}
+		for _, name := range tc.files {
+			create(name)
+		}
+		for _, start := range []string{"first", "second"} {
+			c := loadConsulClient(t, dir, tc.ports)
+			if c.Client.Advertise != "127.0.0.1:"+tc.want {
+				t.Errorf("%s: the %s start advertises %s, want port %s", tc.name, start, c.Client.Advertise, tc.want)
+			}
+			recordClientPort(c, hclog.NewNullLogger())
+			if tc.files == nil && start == "first" && mayBeUpgraded(c) {
+				t.Errorf("%s: the record makes it accept misspelled keys", tc.name)
+			}
+			create("members.json")
+		}
+	}
+	if c := loadConsulClient(t, "", ""); c.Client.Advertise != "127.0.0.1:8300" {
+		t.Errorf("without a directory, the node advertises %s", c.Client.Advertise)
+	}
+}
