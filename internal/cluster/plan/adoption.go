@@ -5,6 +5,7 @@ package plan
 
 import (
 	"crypto/rand"
+	"errors"
 	"fmt"
 	"strings"
 
@@ -41,8 +42,8 @@ func CheckAdoption(d spec.Cluster, id string, was *platform.Ownership) *problem.
 		Next: "To create a separate cluster, use another location. To adopt the existing one, for example after losing the state, set deletion_protection = true and apply; you can disable it afterwards. This step changed nothing."}
 }
 
-// AdoptionSummary is the summary of AdoptionNotice.
-const AdoptionSummary = "This change adopts an existing cluster"
+// ErrAdopts is the cause of AdoptionNotice.
+var ErrAdopts = errors.New("the cluster exists")
 
 // AdoptionNotice returns the plan's warning that an existing cluster is adopted, or nil if the apply resumes an interrupted
 // creation.
@@ -50,7 +51,7 @@ func AdoptionNotice(d spec.Cluster, id string, was *platform.Ownership) *problem
 	if was != nil && was.Unfinished {
 		return nil
 	}
-	return &problem.Error{What: AdoptionSummary,
+	return &problem.Error{What: "This change adopts an existing cluster", Err: ErrAdopts,
 		Why: fmt.Sprintf("%s already holds the cluster %q (%s), with the nodes %s. It is not in this state: the apply adopts it with all its data instead of creating a cluster",
 			d.Location, d.Name, id, strings.Join(d.Names(), ", ")),
 		Next: "This is expected if the state was lost. If another state or resource manages the cluster, that one can no longer destroy it. To create a separate cluster, use another location."}

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
@@ -33,7 +32,7 @@ func NetworkOf(servers machines.Cluster) *Network {
 	for _, name := range slices.Sorted(maps.Keys(servers.Nodes)) {
 		node := servers.Nodes[name]
 		n.Zones = append(n.Zones, node.Zone)
-		region := model.RegionOf(node.Zone)
+		region := machines.RegionOf(node.Zone)
 		n.Subnetworks[region] = cmp.Or(n.Subnetworks[region], node.Subnetwork)
 	}
 	slices.Sort(n.Zones)

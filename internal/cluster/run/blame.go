@@ -8,7 +8,6 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -32,7 +31,7 @@ func (w *Apply) withFirstCauses(ctx context.Context, err error) error {
 	var causes []error
 	for _, name := range nodes.Names() {
 		p := firstProblem(nodes[name].Status.Problems)
-		if p != nil && !strings.Contains(err.Error(), p.Why) {
+		if p != nil && !errors.Is(err, blockedError{node: name}) {
 			causes = append(causes, problemError(name, *p))
 		}
 	}
@@ -58,8 +57,24 @@ func firstProblem(all []agentapi.Problem) *agentapi.Problem {
 	return passing
 }
 
+// blockedError reports the problem of a node's agent.
+type blockedError struct {
+	node  string
+	cause *agentapi.Error
+}
+
 func problemError(node string, p agentapi.Problem) error {
-	return fmt.Errorf("node %s: %w", node, &agentapi.Error{What: p.What, Why: p.Why, Next: p.Next})
+	return blockedError{node: node, cause: &agentapi.Error{What: p.What, Why: p.Why, Next: p.Next}}
+}
+
+func (e blockedError) Error() string { return "node " + e.node + ": " + e.cause.Error() }
+
+func (e blockedError) Unwrap() error { return e.cause }
+
+// Is matches any problem of the same node.
+func (e blockedError) Is(target error) bool {
+	other, ok := target.(blockedError) //nolint:errorlint // errors.Is does not unwrap its target
+	return ok && other.node == e.node
 }
 
 // agentProblem returns what keeps an agent from applying its spec, or nil.

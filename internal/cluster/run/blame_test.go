@@ -18,26 +18,26 @@ func TestFirstCauseComesFirst(t *testing.T) {
 	consequence := agentapi.Problem{What: "the engine is not running", Why: "no binary"}
 	retried := agentapi.Problem{What: "the engine cannot be started", Why: "no unit", Passing: true}
 	unrelated := agentapi.Problem{What: "backups share a disk", Why: "one device", Beside: true}
+	refused := errors.New("start engine: refused")
 	for name, tc := range map[string]struct {
 		problems []agentapi.Problem
-		failure  string
+		failure  error
 		// want is in the first line, and occurs once.
 		want string
 	}{
-		"no problem":            {nil, "start engine: refused", "start engine: refused"},
-		"an unrelated problem":  {[]agentapi.Problem{unrelated}, "start engine: refused", "start engine: refused"},
-		"a cause and an effect": {[]agentapi.Problem{unrelated, step, consequence}, "start engine: refused", step.Why},
-		"a lasting cause wins":  {[]agentapi.Problem{retried, step}, "start engine: refused", step.Why},
-		"reported already":      {[]agentapi.Problem{step}, "node a: " + step.Why, step.Why},
+		"no problem":            {nil, refused, "start engine: refused"},
+		"an unrelated problem":  {[]agentapi.Problem{unrelated}, refused, "start engine: refused"},
+		"a cause and an effect": {[]agentapi.Problem{unrelated, step, consequence}, refused, step.Why},
+		"a lasting cause wins":  {[]agentapi.Problem{retried, step}, refused, step.Why},
+		"reported already":      {[]agentapi.Problem{step}, problemError("a", step), step.Why},
 	} {
 		d := clustertest.OnMachines()
 		p := &clustertest.Platform{Agents: map[string]*clustertest.Agent{"a": {State: agentapi.Status{Problems: tc.problems}}}}
 		p.Serve(t)
 		w := &Apply{Platform: p, Want: d, Step: t.Logf, made: clustertest.Machines(d)}
-		failure := errors.New(tc.failure)
-		err := w.withFirstCauses(t.Context(), failure)
+		err := w.withFirstCauses(t.Context(), tc.failure)
 		first, _, _ := strings.Cut(err.Error(), "\n")
-		if !strings.Contains(first, tc.want) || strings.Count(err.Error(), tc.want) != 1 || !errors.Is(err, failure) {
+		if !strings.Contains(first, tc.want) || strings.Count(err.Error(), tc.want) != 1 || !errors.Is(err, tc.failure) {
 			t.Errorf("%s: got %q, want %q first", name, err, tc.want)
 		}
 	}

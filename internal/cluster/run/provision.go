@@ -190,7 +190,7 @@ func (w *Apply) awaitSteps(ctx context.Context, name string) error {
 	}
 	errs := []error{fmt.Errorf("step %s has not succeeded on node %s, so the rollout stops", due[0], name)}
 	for _, p := range st.Problems {
-		errs = append(errs, errors.New(plan.ProblemLine(name, p)))
+		errs = append(errs, problemError(name, p))
 	}
 	return errors.Join(errs...)
 }

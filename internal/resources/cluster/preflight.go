@@ -103,7 +103,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 		planResumption(ctx, found, resp)
 	}
 	if tainted { // the cluster that Preflight has found is destroyed first
-		found.Notices = slices.DeleteFunc(found.Notices, func(p problem.Error) bool { return p.What == plan.AdoptionSummary })
+		found.Notices = slices.DeleteFunc(found.Notices, func(p problem.Error) bool { return errors.Is(p.Err, plan.ErrAdopts) })
 	}
 	warn(found.Notices, &resp.Diagnostics)
 	if len(found.Refused) == 0 && !slices.ContainsFunc(found.Notices, func(p problem.Error) bool { return run.IsUnreachable(p.Err) }) {

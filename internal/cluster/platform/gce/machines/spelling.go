@@ -47,6 +47,14 @@ func nameIn(collection, value string) string {
 // Zone returns the name in a zone's link or path.
 func Zone(value string) string { return nameIn("zones", value) }
 
+// RegionOf returns the region of a zone, such as us-east4 for us-east4-a.
+func RegionOf(zone string) string {
+	if i := strings.LastIndexByte(zone, '-'); i >= 0 {
+		return zone[:i]
+	}
+	return zone
+}
+
 // MachineType returns the name in a machine type's link or path.
 func MachineType(value string) string { return nameIn("machineTypes", value) }
 

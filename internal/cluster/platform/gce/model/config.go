@@ -285,10 +285,5 @@ func (c Config) BootDiskType(machineType string) string {
 	return hardware.DiskType(c.BootDisk, machineType)
 }
 
-// RegionOf returns the region of a zone, such as us-east4 for us-east4-a.
-func RegionOf(zone string) string {
-	if i := strings.LastIndexByte(zone, '-'); i >= 0 {
-		return zone[:i]
-	}
-	return zone
-}
+// RegionOf is machines.RegionOf.
+func RegionOf(zone string) string { return machines.RegionOf(zone) }
