@@ -254,7 +254,13 @@ resource "holdfast_kv" "foreign" {
 
 	// Through endpoints, a wrong token fails the plan. An expired token is reported.
 	d.file("anonymous.tf", `
+variable "token" { type = string }
+provider "holdfast" {
+  alias = "app"
+  api   = { token = var.token }
+}
 resource "holdfast_kv" "direct" {
+  provider  = holdfast.app
   endpoints = holdfast_cluster.c.endpoints
   key       = "app/direct"
   value     = "v"
@@ -267,10 +273,10 @@ resource "holdfast_acl_token" "admin" {
   secret_id_wo         = "0e1b7c1e-0000-4000-8000-000000000002"
   secret_id_wo_version = 1
 }`)
-	d.env = append(d.env, "HOLDFAST_HTTP_TOKEN="+appSecret)
+	d.variable("token", appSecret)
 	d.must(0, "apply", "-auto-approve")
 	d.ok(c.DeleteACLToken(ctx, "0e1b7c1e-0000-4000-8000-000000000001")) // as the leader does once it has expired
-	d.env = append(d.env, "HOLDFAST_HTTP_TOKEN=wrong")
+	d.variable("token", "wrong")
 	out = d.must(1, "plan")
 	d.expect(out, "The cluster refused Terraform's token", "A token has expired")
 	if strings.Contains(out, "ACL bootstrap is open") {
