@@ -43,15 +43,34 @@ func (m *model) want() map[string]keys.Value {
 	return all
 }
 
-// show copies the current keys into the model, and returns their versions. It copies a value only if the model already has one
-// for that key, because any other may be a secret. A model without values is an import, which declares all keys.
-func (m *model) show(current []api.KVPair) versions {
+// declared is the set of keys that the last apply or import has declared. Releases up to 0.5.0 did not record it, and copied the
+// keys of other clients into the state, so having a value there proves nothing.
+type declared map[string]bool
+
+// declared returns the keys of a plan or an import, except those that ignore_changes has carried over without their values.
+func (m *model) declared() declared {
+	all := declared{}
+	for key, value := range m.values() {
+		if value != undeclaredValue && value != changedValue {
+			all[key] = true
+		}
+	}
+	return all
+}
+
+// show copies the current keys into the model, and returns their versions. It copies a new value only for a declared key,
+// because any other may be a secret. A model without values is an import, which declares all keys.
+func (m *model) show(current []api.KVPair, own declared) versions {
 	was := m.values()
 	values, shown := map[string]attr.Value{}, versions{}
 	for _, pair := range current {
-		value := undeclaredValue
-		if old, ok := was[pair.Key]; m.Values.IsNull() || ok && old != undeclaredValue {
-			value = encodeValue(pair.Value)
+		value := encodeValue(pair.Value)
+		switch old, had := was[pair.Key]; {
+		case m.Values.IsNull(), own[pair.Key]:
+		case !had, old == undeclaredValue:
+			value = undeclaredValue
+		case old != value:
+			value = changedValue
 		}
 		name := strings.TrimPrefix(pair.Key, m.Prefix.ValueString())
 		values[encodeName(name)] = types.StringValue(value)

@@ -41,7 +41,7 @@ func TestShownKeysAreUnchanged(t *testing.T) {
 		current = append(current, api.KVPair{Key: "p/" + text, Value: []byte(text), ModifyIndex: 1})
 	}
 	m := model{Prefix: types.StringValue("p/")}
-	shown := m.show(current)
+	shown := m.show(current, nil)
 	held, want := m.held(shown), m.want()
 	for _, pair := range current {
 		had, wanted := held[pair.Key], want[pair.Key]
@@ -51,13 +51,17 @@ func TestShownKeysAreUnchanged(t *testing.T) {
 	}
 }
 
-// A refresh shows the drift of a declared key, and only the name of any other, however often it is repeated. It fails if show
-// copies the value of every key that the model has.
+// A refresh shows the drift of a declared key, and no new value of any other, however often it is repeated. A state of 0.5.0 has
+// the values of "same" and "rotated" without a record. It fails if show copies the value of every key that the model has.
 func TestUndeclaredValuesStayHidden(t *testing.T) {
-	m := model{Prefix: types.StringValue("p/"), Values: types.MapValueMust(types.StringType, map[string]attr.Value{"own": types.StringValue("old")})}
+	old := types.StringValue("old")
+	m := model{Prefix: types.StringValue("p/"), Values: types.MapValueMust(types.StringType, map[string]attr.Value{"own": old, "same": old, "rotated": old})}
+	current := []api.KVPair{{Key: "p/own", Value: []byte("new")}, {Key: "p/other", Value: []byte("secret")},
+		{Key: "p/same", Value: []byte("old")}, {Key: "p/rotated", Value: []byte("secret")}}
+	want := map[string]string{"p/own": "new", "p/other": undeclaredValue, "p/same": "old", "p/rotated": changedValue}
 	for range 2 {
-		m.show([]api.KVPair{{Key: "p/own", Value: []byte("new")}, {Key: "p/other", Value: []byte("secret")}})
-		if got, want := m.values(), map[string]string{"p/own": "new", "p/other": undeclaredValue}; !maps.Equal(got, want) {
+		m.show(current, declared{"p/own": true})
+		if got := m.values(); !maps.Equal(got, want) {
 			t.Errorf("got %v, want %v", got, want)
 		}
 	}

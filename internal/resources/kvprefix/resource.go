@@ -103,6 +103,22 @@ func (v versions) save(ctx context.Context, to privateState, ds *diag.Diagnostic
 	ds.Append(to.SetKey(ctx, versionsKey, encoded)...)
 }
 
+// declaredKey holds the declared keys in the private state.
+const declaredKey = "declared"
+
+func loadDeclared(ctx context.Context, from privateState, ds *diag.Diagnostics) declared {
+	encoded, d := from.GetKey(ctx, declaredKey)
+	ds.Append(d...)
+	var own declared
+	_ = json.Unmarshal(encoded, &own) // without them, no new value is shown
+	return own
+}
+
+func (own declared) save(ctx context.Context, to privateState, ds *diag.Diagnostics) {
+	encoded, _ := json.Marshal(own) // strings and booleans only
+	ds.Append(to.SetKey(ctx, declaredKey, encoded)...)
+}
+
 func notWritten(err error) diag.Diagnostic {
 	return diags.Error(problem.From("The keys could not be written", err, "Plan again to see which changes remain, and apply."))
 }
@@ -119,6 +135,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	}
 	// Terraform replaces a resource that has failed. That cleans up the keys of this attempt, but must not delete adopted ones.
 	if err == nil || result.Created {
+		m.declared().save(ctx, resp.Private, &resp.Diagnostics)
 		versions(result.Versions).save(ctx, resp.Private, &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 	}
@@ -146,7 +163,12 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 		p.Next = strings.TrimSpace(p.Next + " The last known state is shown.")
 		resp.Diagnostics.Append(r.env.FailedRefresh(p))
 	default:
-		m.show(current).save(ctx, resp.Private, &resp.Diagnostics)
+		imported := m.Values.IsNull()
+		own := loadDeclared(ctx, req.Private, &resp.Diagnostics)
+		m.show(current, own).save(ctx, resp.Private, &resp.Diagnostics)
+		if imported {
+			m.declared().save(ctx, resp.Private, &resp.Diagnostics)
+		}
 		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 	}
 }
@@ -165,6 +187,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		resp.Diagnostics.Append(notWritten(err))
 		return
 	}
+	m.declared().save(ctx, resp.Private, &resp.Diagnostics)
 	versions(result.Versions).save(ctx, resp.Private, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 }
@@ -179,14 +202,11 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	keys.Destroy(ctx, r.env, m.scope(), m.held(shown), &resp.Diagnostics)
 }
 
-// writeOnlyImport starts the ID of an import that must not read the values into the state.
-const writeOnlyImport = "write-only:"
-
 // ImportState implements resource.ResourceWithImportState.
 func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse) {
 	const failed = "The prefix cannot be imported"
 	partition := defaultPartition
-	text, writeOnly := strings.CutPrefix(req.ID, writeOnlyImport)
+	text, writeOnly := strings.CutPrefix(req.ID, keys.WriteOnlyImport)
 	if rest, ok := strings.CutPrefix(text, keys.PartitionImport); ok {
 		partition, text, _ = strings.Cut(rest, ":")
 	}

@@ -107,7 +107,7 @@ func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConf
 	}
 	for key, value := range m.values() {
 		switch value { // as in generated configuration
-		case undeclaredValue:
+		case undeclaredValue, changedValue:
 			resp.Diagnostics.AddAttributeError(path.Root("values"), "A value is missing",
 				fmt.Sprintf("%q has the text that plans show in place of a value.\n\nSet its value, or omit it to delete the key.", key))
 		case binaryValue:

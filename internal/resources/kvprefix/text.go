@@ -16,9 +16,12 @@ import (
 const (
 	binaryValue     = "(binary or unnormalized data)"
 	undeclaredValue = "(not declared by this resource)"
+	changedValue    = "(changed outside this resource)"
 )
 
-func isPlaceholder(value string) bool { return value == binaryValue || value == undeclaredValue }
+func isPlaceholder(value string) bool {
+	return value == binaryValue || value == undeclaredValue || value == changedValue
+}
 
 func isText(s string) bool { return utf8.ValidString(s) && norm.NFC.IsNormalString(s) }
 
