@@ -267,7 +267,9 @@ func (h handOver) accept(ds []*tfprotov6.Diagnostic) {
 
 func (h handOver) declare(d declaration) change {
 	arguments := maps.Clone(d.arguments)
-	arguments["endpoints"] = map[string]string{"a": h.address}
+	if arguments["endpoints"] == nil && arguments["location"] == nil {
+		arguments["endpoints"] = map[string]string{"a": h.address}
+	}
 	c := change{kind: d.kind, config: h.value(h.schemas.ResourceSchemas[d.kind].ValueType(), arguments)}
 	c.state = c.null()
 	return c
@@ -276,10 +278,24 @@ func (h handOver) declare(d declaration) change {
 // created creates a resource in an apply of its own.
 func (h handOver) created(d declaration) change { return h.apply(h.start(), h.declare(d)) }
 
+// propose returns the state with the arguments that the configuration sets.
+func (h handOver) propose(c change) tftypes.Value {
+	var state, config map[string]tftypes.Value
+	h.must(c.state.As(&state))
+	h.must(c.config.As(&config))
+	proposed := maps.Clone(state)
+	for name, value := range config {
+		if !value.IsNull() && !strings.HasSuffix(name, "_wo") {
+			proposed[name] = value
+		}
+	}
+	return tftypes.NewValue(c.config.Type(), proposed)
+}
+
 func (h handOver) plan(process tfprotov6.ProviderServer, c change) *tfprotov6.PlanResourceChangeResponse {
 	proposed := c.config
-	if !c.state.IsNull() && !c.config.IsNull() { // no test case updates a resource
-		proposed = c.state
+	if !c.state.IsNull() && !c.config.IsNull() {
+		proposed = h.propose(c)
 	}
 	resp, err := process.PlanResourceChange(h.t.Context(), &tfprotov6.PlanResourceChangeRequest{TypeName: c.kind,
 		Config: h.encode(c.config), PriorState: h.encode(c.state), ProposedNewState: h.encode(proposed), PriorPrivate: c.private})

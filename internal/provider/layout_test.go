@@ -29,7 +29,7 @@ type layout struct {
 	random *rand.Rand
 	space  string // starts the names of all objects
 	routes []string
-	link   string // the attribute by which policies and roles are referred to
+	link   string // the attribute by which policies, roles and auth methods are referred to
 	issuer string // a public key
 	blocks []block
 	named  int // counts the names given to resources
@@ -151,7 +151,7 @@ func (l *layout) arguments(b block) map[string]string {
 	case methodType:
 		return map[string]string{"name": quoted, "config_json": fmt.Sprintf(`jsonencode({ JWTValidationPubKeys = [%q], JWTSupportedAlgs = ["ES256"] })`, l.issuer)}
 	}
-	return map[string]string{"auth_method": l.addressOf(methodType) + ".id", "bind_type": `"service"`, "bind_name": quoted}
+	return map[string]string{"auth_method": l.addressOf(methodType) + l.link, "bind_type": `"service"`, "bind_name": quoted}
 }
 
 // text returns the resources. The one at the address createFirst, if any, has create_before_destroy.

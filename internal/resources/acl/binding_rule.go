@@ -8,6 +8,7 @@ import (
 	"errors"
 
 	"github.com/hashicorp/terraform-plugin-framework-validators/stringvalidator"
+	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
@@ -45,6 +46,11 @@ type bindingRule struct {
 	BindType    types.String `tfsdk:"bind_type"`
 	BindName    types.String `tfsdk:"bind_name"`
 	BindVars    types.Object `tfsdk:"bind_vars"`
+}
+
+// content returns the attributes that make two rules identical.
+func (m *bindingRule) content() []attr.Value {
+	return []attr.Value{m.AuthMethod, m.Description, m.Selector, m.BindType, m.BindName, m.BindVars}
 }
 
 func (m *bindingRule) toAPI() api.ACLBindingRule {
@@ -122,31 +128,41 @@ func (r *BindingRule) Create(ctx context.Context, req resource.CreateRequest, re
 	if resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...); resp.Diagnostics.HasError() {
 		return
 	}
-	take := func(is *api.ACLBindingRule) bool {
-		return r.env.Adopted.Add(r.identify(ctx, &m.Where, ruleKind, is.ID))
-	}
 	if err := r.exclusively(ctx, &m.Where, ruleKind, func(ctx context.Context, c *api.Client) error {
-		found, err := m.takeIdentical(ctx, c, take)
+		found, err := m.takeIdentical(ctx, c, r.taker(ctx, &m))
 		if found || err != nil {
 			return err
 		}
-		created, err := c.SetACLBindingRule(ctx, m.toAPI())
-		if errors.Is(err, api.ErrOutcomeUnknown) {
-			if found, _ := m.takeIdentical(ctx, c, take); found { // otherwise err is reported
-				return nil
-			}
-		}
-		if err != nil {
-			return err
-		}
-		m.ID = types.StringValue(created.ID)
-		take(&created)
-		return nil
+		return r.add(ctx, c, &m)
 	}); err != nil {
 		resp.Diagnostics.Append(diags.Error(apiProblem("The binding rule could not be created", err)))
 		return
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+}
+
+// taker returns a function that takes a rule for m, unless another resource has taken it in this apply.
+func (r *BindingRule) taker(ctx context.Context, m *bindingRule) func(*api.ACLBindingRule) bool {
+	return func(is *api.ACLBindingRule) bool {
+		return r.env.Adopted.Add(r.identify(ctx, &m.Where, ruleKind, is.ID))
+	}
+}
+
+// add creates a rule, and sets the ID of m.
+func (r *BindingRule) add(ctx context.Context, c *api.Client, m *bindingRule) error {
+	take := r.taker(ctx, m)
+	created, err := c.SetACLBindingRule(ctx, m.toAPI())
+	if errors.Is(err, api.ErrOutcomeUnknown) {
+		if found, _ := m.takeIdentical(ctx, c, take); found { // otherwise err is reported
+			return nil
+		}
+	}
+	if err != nil {
+		return err
+	}
+	m.ID = types.StringValue(created.ID)
+	take(&created)
+	return nil
 }
 
 // takeIdentical sets m's ID to that of the first rule with the same fields that accept returns true for.
@@ -184,13 +200,18 @@ func (r *BindingRule) Read(ctx context.Context, req resource.ReadRequest, resp *
 	}
 }
 
-// Update implements resource.Resource.
+// Update implements resource.Resource. It leaves the rule to a new resource that has adopted it, and creates another one.
 func (r *BindingRule) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
-	var m bindingRule
+	var m, was bindingRule
+	resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
 	if resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...); resp.Diagnostics.HasError() {
 		return
 	}
-	if err := r.do(ctx, &m.Where, func(ctx context.Context, c *api.Client) error {
+	if err := r.exclusively(ctx, &m.Where, ruleKind, func(ctx context.Context, c *api.Client) error {
+		if m.ID.IsUnknown() && !r.taker(ctx, &m)(new(was.toAPI())) {
+			return r.add(ctx, c, &m)
+		}
+		m.ID = was.ID
 		_, err := c.SetACLBindingRule(ctx, m.toAPI())
 		return err
 	}); err != nil {

@@ -97,11 +97,14 @@ func (b *base) do(ctx context.Context, w *Where, fn func(context.Context, *api.C
 	return b.env.Explain(w.target(), fn(ctx, c))
 }
 
-// exclusively is do for a creation or a deletion, which must not overlap with another one of that kind of object.
+// exclusively is do for a change that must not overlap with another one of that kind of object. The wait for its turn does not
+// count against requestTimeout.
 func (b *base) exclusively(ctx context.Context, w *Where, kind string, fn func(context.Context, *api.Client) error) error {
-	return b.do(ctx, w, func(ctx context.Context, c *api.Client) error {
-		return b.env.Adopted.Exclusively(ctx, b.env.ClusterOf(ctx, w.target()), kind, func() error { return fn(ctx, c) })
-	})
+	connect := func(context.Context, *api.Client) error { return nil } // it fills in the cluster's ID, which selects the lock
+	if err := b.do(ctx, w, connect); err != nil {
+		return err
+	}
+	return b.env.Adopted.Exclusively(ctx, b.env.ClusterOf(ctx, w.target()), kind, func() error { return b.do(ctx, w, fn) })
 }
 
 // read calls do for a refresh. The result gone means that the object no longer exists and must be created again. If both

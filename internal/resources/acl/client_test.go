@@ -4,11 +4,18 @@
 package acl
 
 import (
+	"context"
 	"fmt"
 	"strings"
 	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/hashicorp/terraform-plugin-framework/attr"
+	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 )
 
 // An API error is reported at the attribute that caused it, with a remedy.
@@ -30,4 +37,27 @@ func TestAPIProblem(t *testing.T) {
 			t.Errorf("%s: %+v", c.body, p)
 		}
 	}
+}
+
+// Each of several queued changes has the whole timeout. It fails if exclusively waits for the lock within do. No request is sent.
+func TestQueuedChangesHaveTheirOwnTimeout(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		b := base{env: &env.Env{}}
+		endpoints := types.MapValueMust(types.StringType, map[string]attr.Value{"a": types.StringValue("http://127.0.0.1:1")})
+		results := make(chan error, 3)
+		for range cap(results) {
+			go func() {
+				w := Where{ClusterID: types.StringValue("c"), Endpoints: endpoints}
+				results <- b.exclusively(t.Context(), &w, tokenKind, func(ctx context.Context, _ *api.Client) error {
+					time.Sleep(requestTimeout - time.Second)
+					return ctx.Err()
+				})
+			}()
+		}
+		for range cap(results) {
+			if err := <-results; err != nil {
+				t.Error(err)
+			}
+		}
+	})
 }

@@ -133,7 +133,7 @@ func (r *AuthMethod) Schema(_ context.Context, _ resource.SchemaRequest, resp *r
 	}
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "An auth method of the type `jwt`, with which applications exchange a JWT for an ACL token. " +
-			"Destroying or replacing it deletes its binding rules and all tokens from its logins.",
+			"Destroying or renaming it deletes its binding rules and all tokens from its logins. A replacement under the same name keeps them.",
 		Attributes: attributes,
 	}
 }

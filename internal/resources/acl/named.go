@@ -4,7 +4,6 @@
 package acl
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"reflect"
@@ -83,7 +82,7 @@ type object[M, T any, P model[M, T]] struct {
 	set         func(*api.Client, context.Context, T) (T, error)
 	deleteByID  func(*api.Client, context.Context, string) error
 	modifyIndex func(T) uint64
-	// linked means that tokens refer to the object by its ID, even if they were given its name. A replacement therefore keeps it.
+	// linked means that tokens refer to the object by its ID, even if they were given its name. It can therefore be renamed.
 	linked bool
 }
 
@@ -183,11 +182,9 @@ func (r *object[M, T, P]) Delete(ctx context.Context, req resource.DeleteRequest
 		return
 	}
 	n := P(&m).named()
-	o := r.identify(ctx, &n.Where, r.what, n.ID.ValueString())
 	next, ds := req.Private.GetKey(ctx, successorKey)
 	resp.Diagnostics.Append(ds...)
-	if bytes.Equal(next, successor(o.ClusterID, n.Name.ValueString())) {
-		r.env.Adopted.Add(bequest(o))
+	if r.bequeath(ctx, n, next, &resp.Diagnostics) {
 		return
 	}
 	r.remove(ctx, &n.Where, r.what, n.ID.ValueString(), r.what+" "+n.Name.ValueString(), &resp.Diagnostics, func(ctx context.Context, c *api.Client) error {

@@ -6,14 +6,16 @@ package acl
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 
+	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
@@ -28,12 +30,16 @@ type claim struct {
 	had, wants string
 	// renames means that another name updates the resource instead of replacing it.
 	renames bool
+	// vacates means that the resource gives up the object that it has, and that this call cannot name its next one.
+	vacates bool
 	// loses is what does not come back if the object is deleted and created again, or empty.
 	loses string
 	// find returns the name of the existing object that a creation would meet, and whether it equals the configuration. It
-	// returns api.ErrNoACL if no such object exists.
+	// returns api.ErrNoACL if no such object exists, and errUnknown if that depends on an unknown value.
 	find func(context.Context, *api.Client) (name string, equal bool, err error)
 }
+
+var errUnknown = errors.New("the new resource depends on values that are not known until the apply")
 
 // planned reads the state and the plan into the models, unless they are null.
 func planned(ctx context.Context, req resource.ModifyPlanRequest, was, is any, ds *diag.Diagnostics) {
@@ -54,9 +60,8 @@ func targetOf(ctx context.Context, get func(context.Context, path.Path, any) dia
 	return &t
 }
 
-// plan refuses a resource without a cluster, and one that conflicts with another resource. It returns the planned cluster, as
-// env.ClusterOf names it.
-func (b *base) plan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse, c claim) (clusterID string) {
+// plan refuses a resource without a cluster, and one that conflicts with another resource. It returns the planned cluster.
+func (b *base) plan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse, c claim) ownership.Cluster {
 	var from, to *env.Target
 	if !req.State.Raw.IsNull() {
 		from = targetOf(ctx, req.State.GetAttribute, &resp.Diagnostics)
@@ -68,22 +73,23 @@ func (b *base) plan(ctx context.Context, req resource.ModifyPlanRequest, resp *r
 		}
 	}
 	if b.env == nil || resp.Diagnostics.HasError() {
-		return ""
+		return ownership.Cluster{}
 	}
 	before, after := b.env.ClustersOf(ctx, from, to)
-	had := env.Object{ClusterID: before, Kind: c.kind, Name: c.had}
-	wants := env.Object{ClusterID: after, Kind: c.kind, Name: c.wants}
-	var in ownership.Intent
+	had := env.Object{ClusterID: before.ID, Kind: c.kind, Name: c.had}
+	wants := env.Object{ClusterID: after.ID, Kind: c.kind, Name: c.wants}
+	in := ownership.Intent{OwnsIn: after.Certainty, DropsIn: before.Certainty}
 	var warning diag.Diagnostic
 	switch {
-	case to == nil:
+	case to == nil, c.vacates:
+		wants.Name = ""
 	case from != nil && had == wants:
 		in.Keeps = map[env.Object]bool{had: true}
 	case from != nil && before == after && c.renames:
 		in.Obstacle = "a renamed " + c.kind + " cannot take the place of another one"
 	default:
-		found, adoptable, obstacle := b.inspect(ctx, *to, c, req.Config.Raw.IsFullyKnown())
-		wants.Name, in.Obstacle = cmp.Or(found, c.wants), obstacle
+		found, adoptable := b.inspect(ctx, *to, c, req.Config.Raw.IsFullyKnown(), &in)
+		wants.Name = cmp.Or(found, c.wants)
 		if adoptable {
 			warning = diags.Warning(ownership.Adoption(wants))
 		}
@@ -91,7 +97,7 @@ func (b *base) plan(ctx context.Context, req resource.ModifyPlanRequest, resp *r
 	if from != nil && !in.Keeps[had] {
 		in.Drops = []env.Object{had}
 	}
-	if after != "" && wants.Name != "" {
+	if wants.Name != "" {
 		in.Owns = []ownership.Scope{{Object: wants}}
 	}
 	if b.env.EnterIntent(ctx, req, resp, in) {
@@ -100,12 +106,12 @@ func (b *base) plan(ctx context.Context, req resource.ModifyPlanRequest, resp *r
 	return after
 }
 
-// inspect predicts a creation that runs before anything is deleted. It returns the name of the object that it meets, if any,
-// whether it may adopt that, and the Obstacle of its intent.
-func (b *base) inspect(ctx context.Context, t env.Target, c claim, known bool) (name string, adoptable bool, obstacle string) {
-	const unknown = "the new resource depends on values that are not known until the apply"
+// inspect predicts a creation that runs before anything is deleted, and completes its intent. It returns the name of the object
+// that it meets, if any, and whether it may adopt that.
+func (b *base) inspect(ctx context.Context, t env.Target, c claim, known bool, in *ownership.Intent) (name string, adoptable bool) {
 	if !t.Known() {
-		return "", false, unknown
+		in.Obstacle, in.MayAdopt = errUnknown.Error(), true
+		return "", false
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.LookupTimeout)
 	defer cancel()
@@ -116,26 +122,18 @@ func (b *base) inspect(ctx context.Context, t env.Target, c claim, known bool) (
 	}
 	switch {
 	case errors.Is(err, api.ErrNoACL):
-		return "", false, ""
+		return "", false
 	case err != nil:
-		return "", false, fmt.Sprintf("the two could not be compared: %v", err)
+		in.Obstacle, in.MayAdopt = fmt.Sprintf("the two could not be compared: %v", err), true
+		return "", false
 	case c.loses != "":
-		return name, equal || !known, "a deletion also removes " + c.loses
+		in.Obstacle = "a deletion also removes " + c.loses
 	case !known:
-		return name, true, unknown
+		in.Obstacle = errUnknown.Error()
 	case !equal:
-		return name, false, "it differs from the new configuration"
+		in.Obstacle = "it differs from the new configuration"
 	}
-	return name, true, ""
-}
-
-// successorKey is a private state key. Terraform passes the plan of a replacement's creation to its destruction, which thus
-// learns the name of its successor.
-const successorKey = "successor"
-
-func successor(clusterID, name string) []byte {
-	encoded, _ := json.Marshal([]string{clusterID, name}) // strings only
-	return encoded
+	return name, equal || !known
 }
 
 // ModifyPlan implements resource.ResourceWithModifyPlan.
@@ -149,15 +147,15 @@ func (r *object[M, T, P]) ModifyPlan(ctx context.Context, req resource.ModifyPla
 	}
 	c.find = func(ctx context.Context, c *api.Client) (string, bool, error) {
 		if name == "" {
-			return "", false, api.ErrNoACL
+			return "", false, errUnknown
 		}
 		existing, err := r.byName(c, ctx, name)
 		return name, err == nil && r.matches(m, existing), err
 	}
-	clusterID := r.plan(ctx, req, resp, c)
+	cluster := r.plan(ctx, req, resp, c)
 	var next []byte
-	if r.linked && req.State.Raw.IsNull() {
-		next = successor(clusterID, name)
+	if req.State.Raw.IsNull() {
+		next = successor{Cluster: cluster, Name: name}.encode()
 	}
 	resp.Diagnostics.Append(resp.Private.SetKey(ctx, successorKey, next)...)
 }
@@ -166,10 +164,20 @@ func (r *object[M, T, P]) ModifyPlan(ctx context.Context, req resource.ModifyPla
 func (r *Token) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	var was, m token
 	planned(ctx, req, &was, &m, &resp.Diagnostics)
+	var named types.String
 	if !req.Plan.Raw.IsNull() {
 		resp.Diagnostics.Append(req.Config.GetAttribute(ctx, path.Root("secret_id_wo"), &m.SecretID)...)
+		resp.Diagnostics.Append(req.Config.GetAttribute(ctx, path.Root("accessor_id"), &named)...)
 	}
-	r.plan(ctx, req, resp, claim{kind: tokenKind, had: was.accessor(), wants: m.accessor(), find: m.find})
+	// The first plan of a replacement still has the generated accessor of the old token.
+	vacates := !req.State.Raw.IsNull() && named.IsNull() && m.replaces(was)
+	r.plan(ctx, req, resp, claim{kind: tokenKind, had: was.accessor(), wants: m.accessor(), vacates: vacates, find: m.find})
+}
+
+// replaces reports whether the secret or the lifetime changes. The framework does not tell ModifyPlan what the schema has decided.
+func (m token) replaces(was token) bool {
+	rotated := !was.SecretIDVersion.IsNull() && !was.SecretIDVersion.Equal(m.SecretIDVersion)
+	return rotated || m.ExpirationTTL.IsUnknown() || !sameDuration(was.ExpirationTTL, m.ExpirationTTL)
 }
 
 // find is claim.find for a token.
@@ -180,6 +188,9 @@ func (m token) find(ctx context.Context, c *api.Client) (accessor string, equal 
 			err = api.ErrNoACL
 		}
 		return anonymousID, m.sameRights(&t), err
+	}
+	if m.SecretID.IsUnknown() && m.accessor() == "" {
+		return "", false, errUnknown
 	}
 	want := m.toAPI()
 	want.SecretID = m.SecretID.ValueString()
@@ -195,13 +206,19 @@ func (m token) find(ctx context.Context, c *api.Client) (accessor string, equal 
 }
 
 // ModifyPlan implements resource.ResourceWithModifyPlan. A rule has no name, so a new resource claims an identical one.
+// That may be the rule of a resource that changes in the same apply, as when count shifts a list. Update then creates another
+// rule, so a change leaves the ID unknown.
 func (r *BindingRule) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	var was, m bindingRule
 	planned(ctx, req, &was, &m, &resp.Diagnostics)
 	c := claim{kind: ruleKind, had: was.ID.ValueString(), wants: m.ID.ValueString()}
+	c.vacates = !req.State.Raw.IsNull() && !req.Plan.Raw.IsNull() && !slices.EqualFunc(m.content(), was.content(), attr.Value.Equal)
+	if c.vacates {
+		resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("id"), types.StringUnknown())...)
+	}
 	c.find = func(ctx context.Context, c *api.Client) (string, bool, error) {
 		if !req.Config.Raw.IsFullyKnown() {
-			return "", false, api.ErrNoACL
+			return "", false, m.findSimilar(ctx, c)
 		}
 		found, err := m.takeIdentical(ctx, c, func(*api.ACLBindingRule) bool { return true })
 		if !found && err == nil {
@@ -210,4 +227,24 @@ func (r *BindingRule) ModifyPlan(ctx context.Context, req resource.ModifyPlanReq
 		return m.ID.ValueString(), true, err
 	}
 	r.plan(ctx, req, resp, c)
+}
+
+// findSimilar returns errUnknown if a rule has all attributes of m that are known, and otherwise api.ErrNoACL.
+func (m *bindingRule) findSimilar(ctx context.Context, c *api.Client) error {
+	all, err := c.ACLBindingRules(ctx, m.AuthMethod.ValueString())
+	if err != nil {
+		return err
+	}
+	mayEqual := func(want, have attr.Value) bool {
+		value, err := want.ToTerraformValue(ctx)
+		return err != nil || !value.IsFullyKnown() || want.Equal(have)
+	}
+	for _, is := range all {
+		var other bindingRule
+		other.fromAPI(&is)
+		if slices.EqualFunc(m.content(), other.content(), mayEqual) {
+			return errUnknown
+		}
+	}
+	return api.ErrNoACL
 }

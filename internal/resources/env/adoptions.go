@@ -21,8 +21,9 @@ type Adoptions struct {
 	objects  sync.Map
 	clusters sync.Map // by ID
 	locks    sync.Map // a channel for each cluster and kind of object, which has an element while it is locked
-	ids      sync.Map // a function that returns the result of ClusterOf, by route
+	ids      sync.Map // a function that returns the result of Resolve, by route
 	plans    ownership.Ledger
+	warned   atomic.Bool // the plan has warned that it may adopt objects
 	applying atomic.Bool // an object was taken, so this process serves an apply
 }
 

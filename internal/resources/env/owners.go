@@ -4,7 +4,6 @@
 package env
 
 import (
-	"cmp"
 	"context"
 	"crypto/rand"
 	"strconv"
@@ -22,8 +21,8 @@ import (
 // LookupTimeout limits a request that a plan can do without.
 const LookupTimeout = 10 * time.Second
 
-// route describes how a target is reached. It is empty while that is unknown.
-func (t Target) route() string {
+// Route describes how a target is reached. It is empty while that is unknown.
+func (t Target) Route() string {
 	if t.Location.IsUnknown() || t.Endpoints.IsUnknown() {
 		return ""
 	}
@@ -40,51 +39,60 @@ func (t Target) route() string {
 }
 
 // Known reports whether a plan can send requests to the target.
-func (t Target) Known() bool { return !t.ClusterID.IsUnknown() && t.route() != "" }
+func (t Target) Known() bool { return !t.ClusterID.IsUnknown() && t.Route() != "" }
 
-// ClusterOf returns the ID of a target's cluster, so that resources recognize each other by whichever route they use. Without
-// a cluster_id, it asks the cluster once for each route. The route stands for a cluster that does not respond or does not
-// exist yet. The result is empty if the route is unknown too.
-func (e *Env) ClusterOf(ctx context.Context, t Target) string {
-	if id := t.ClusterID.ValueString(); id != "" {
-		return id
+// ClusterOf returns the ID of a target's cluster, so that resources recognize each other by whichever route they use.
+func (e *Env) ClusterOf(ctx context.Context, t Target) string { return e.Resolve(ctx, t).ID }
+
+// Resolve returns what can be known about a target's cluster. Without a cluster_id, it asks the cluster once for each route.
+func (e *Env) Resolve(ctx context.Context, t Target) ownership.Cluster {
+	route := t.Route()
+	switch {
+	case t.ClusterID.ValueString() != "":
+		return ownership.Cluster{ID: t.ClusterID.ValueString()}
+	case t.ClusterID.IsUnknown():
+		return ownership.Cluster{ID: route, Certainty: ownership.Absent}
+	case route == "":
+		return ownership.Cluster{Certainty: ownership.Unresolved}
 	}
-	route := t.route()
-	if !t.Known() {
-		return route
-	}
-	stored, _ := e.Adopted.ids.LoadOrStore(route, sync.OnceValue(func() string {
-		ctx, cancel := context.WithTimeout(ctx, LookupTimeout)
-		defer cancel()
-		c, err := e.Connect(ctx, t)
-		if err != nil || c.ClusterID != "" {
-			return cmp.Or(c.ClusterID, route)
-		}
-		node, err := c.Stores(ctx)
-		if err != nil || node.ClusterID == "" {
-			return route
-		}
-		return node.ClusterID
-	}))
-	lookUp, _ := stored.(func() string)
+	stored, _ := e.Adopted.ids.LoadOrStore(route, sync.OnceValue(func() ownership.Cluster { return e.askCluster(ctx, t) }))
+	lookUp, _ := stored.(func() ownership.Cluster)
 	return lookUp()
 }
 
-// ClustersOf is ClusterOf for a resource's state and its configuration, either of which may be nil. Only a change of cluster_id
+func (e *Env) askCluster(ctx context.Context, t Target) ownership.Cluster {
+	ctx, cancel := context.WithTimeout(ctx, LookupTimeout)
+	defer cancel()
+	c, err := e.Connect(ctx, t)
+	id := c.ClusterID
+	if err == nil && id == "" {
+		node, _ := c.Stores(ctx) // after an error the cluster is unresolved
+		id = node.ClusterID
+	}
+	switch {
+	case id != "":
+		return ownership.Cluster{ID: id}
+	case t.Gone(err):
+		return ownership.Cluster{ID: t.Route(), Certainty: ownership.Absent}
+	}
+	return ownership.Cluster{ID: t.Route(), Certainty: ownership.Unresolved}
+}
+
+// ClustersOf is Resolve for a resource's state and its configuration, either of which may be nil. Only a change of cluster_id
 // replaces a resource, so any other change leaves it in its cluster.
-func (e *Env) ClustersOf(ctx context.Context, state, config *Target) (before, after string) {
+func (e *Env) ClustersOf(ctx context.Context, state, config *Target) (before, after ownership.Cluster) {
 	if config != nil {
-		after = e.ClusterOf(ctx, *config)
+		after = e.Resolve(ctx, *config)
 	}
 	if state == nil {
-		return "", after
+		return before, after
 	}
 	differs := func(a, b types.String) bool { return !a.IsNull() && !b.IsNull() && !a.Equal(b) }
 	if config == nil || differs(state.ClusterID, config.ClusterID) {
-		return e.ClusterOf(ctx, *state), after
+		return e.Resolve(ctx, *state), after
 	}
-	if after == "" {
-		after = e.ClusterOf(ctx, *state)
+	if after.ID == "" {
+		after = e.Resolve(ctx, *state)
 	}
 	return after, after
 }
@@ -101,7 +109,8 @@ func (e *Env) EnterIntent(ctx context.Context, req resource.ModifyPlanRequest, r
 	}
 	owner, ds := req.Private.GetKey(ctx, ownerKey)
 	resp.Diagnostics.Append(ds...)
-	if !req.State.Raw.IsNull() || !e.Adopted.plans.Knows(string(owner)) {
+	again := req.State.Raw.IsNull() && e.Adopted.plans.Knows(string(owner))
+	if !again {
 		owner = []byte(strconv.Quote(rand.Text()))
 	}
 	resp.Diagnostics.Append(resp.Private.SetKey(ctx, ownerKey, owner)...)
@@ -113,6 +122,10 @@ func (e *Env) EnterIntent(ctx context.Context, req resource.ModifyPlanRequest, r
 	default:
 		resp.Diagnostics.Append(diags.Error(conflict.Problem()))
 		return false
+	}
+	// One warning stands for the whole plan. Terraform would discard that of a replacement's second call.
+	if in.MayAdopt && in.OwnsIn != ownership.Absent && !again && !e.Adopted.warned.Swap(true) {
+		resp.Diagnostics.Append(diags.Warning(ownership.PossibleAdoption()))
 	}
 	return true
 }

@@ -46,22 +46,23 @@ func Plan(ctx context.Context, e *env.Env, req resource.ModifyPlanRequest, resp 
 		to = &config.Target
 	}
 	before, after := e.ClustersOf(ctx, from, to)
-	var in ownership.Intent
+	in := ownership.Intent{OwnsIn: after.Certainty, DropsIn: before.Certainty}
 	var warning diag.Diagnostic
-	owns := config != nil && after != "" && config.Name != "" && config.Partition != ""
+	owns := config != nil && config.Name != "" && config.Partition != ""
 	if owns {
-		in.Owns = []ownership.Scope{{Object: config.object(after, config.Name), Prefix: config.Prefix}}
+		in.Owns = []ownership.Scope{{Object: config.object(after.ID, config.Name), Prefix: config.Prefix}}
 	}
-	if owns && state != nil && state.object(before, state.Name) == in.Owns[0].Object {
-		warning = planUpdate(&in, after, state, config)
+	if owns && state != nil && state.object(before.ID, state.Name) == in.Owns[0].Object {
+		warning = planUpdate(&in, after.ID, state, config)
 	} else {
 		if state != nil {
 			for key := range state.Had {
-				in.Drops = append(in.Drops, state.object(before, key))
+				in.Drops = append(in.Drops, state.object(before.ID, key))
 			}
 		}
+		in.MayAdopt = config != nil && !owns
 		if owns {
-			warning, in.Obstacle = config.inspect(ctx, e)
+			warning = config.inspect(ctx, e, &in)
 		}
 	}
 	if e.EnterIntent(ctx, req, resp, in) {
@@ -78,6 +79,8 @@ func planUpdate(in *ownership.Intent, clusterID string, state *State, config *Co
 		switch o := state.object(clusterID, key); {
 		case !state.Had[key].Undeclared:
 			in.Keeps[o] = wanted || config.Want == nil
+		case config.Want == nil:
+			in.MayAdopt = true
 		case wanted && !want.Keep && warning == nil:
 			warning = diags.Warning(ownership.Adoption(o))
 		}
@@ -85,11 +88,13 @@ func planUpdate(in *ownership.Intent, clusterID string, state *State, config *Co
 	return warning
 }
 
-// inspect predicts a creation that runs before any key is deleted. It returns its warning or nil, and the Obstacle of its intent.
+// inspect predicts a creation that runs before any key is deleted. It completes the intent, and returns its warning or nil.
 // That the creation fails is only a warning: the keys may be those of a tainted resource, which Terraform destroys first.
-func (c *Config) inspect(ctx context.Context, e *env.Env) (warning diag.Diagnostic, obstacle string) {
-	if !c.Target.Known() || c.Want == nil {
-		return nil, "the new resource depends on values that are not known until the apply"
+func (c *Config) inspect(ctx context.Context, e *env.Env, in *ownership.Intent) diag.Diagnostic {
+	const unknown = "the new resource depends on values that are not known until the apply"
+	if !c.Target.Known() {
+		in.Obstacle, in.MayAdopt = unknown, true
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, env.LookupTimeout)
 	defer cancel()
@@ -98,19 +103,22 @@ func (c *Config) inspect(ctx context.Context, e *env.Env) (warning diag.Diagnost
 	if err == nil {
 		current, err = c.Read(ctx, client)
 	}
-	if err == nil {
+	if err == nil && c.Want != nil {
 		_, err = Change{Scope: c.Scope, Want: c.Want}.decideIn(ctx, client, current)
 	}
 	switch {
 	case errors.Is(err, ErrConflict):
 		p := problem.Of(err)
-		return diags.Warning(p), p.Why
+		in.Obstacle = p.Why
+		return diags.Warning(p)
 	case err != nil:
-		return nil, fmt.Sprintf("the values could not be compared: %v", err)
+		in.Obstacle, in.MayAdopt = fmt.Sprintf("the values could not be compared: %v", err), true
+	case c.Want == nil:
+		in.Obstacle, in.MayAdopt = unknown, len(current) > 0
 	case len(current) > 0:
 		p := ownership.Adoption(c.object("", current[0].Key))
 		p.Field = c.field()
-		return diags.Warning(p), ""
+		return diags.Warning(p)
 	}
-	return nil, ""
+	return nil
 }

@@ -9,9 +9,10 @@
 //
 //   - The plan refuses every change whose result would depend on the order. Each resource enters its Intent into the Ledger,
 //     and whichever of two conflicting resources is planned second gets the Conflict.
-//   - A creation adopts an existing object that equals its configuration. Its plan warns about that.
+//   - A creation adopts an existing object that equals its configuration. Its plan warns about that, or that it cannot tell.
 //   - A destruction leaves an object that another resource has taken during the apply (env.Adoptions).
 //
 // Each provider configuration has its own process, so a Ledger sees neither aliases nor other states. Package keys therefore
-// also marks an adoption in the cluster. Owners are not stored there, because a token that may write one key may write no other.
+// also marks an adoption in the cluster. ACL objects have no mark, because any other write would then prevent a revocation.
+// Owners are not stored there, because a token that may write one key may write no other.
 package ownership

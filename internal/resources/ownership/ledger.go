@@ -21,11 +21,37 @@ type Scope struct {
 	Prefix bool
 }
 
+func (s Scope) anywhere() Scope {
+	s.ClusterID = ""
+	return s
+}
+
 func (s Scope) covers(o Object) bool {
 	if s.Prefix && strings.HasPrefix(o.Name, s.Name) {
 		o.Name = s.Name
 	}
 	return o == s.Object
+}
+
+// Certainty is how well a plan knows a cluster.
+type Certainty int
+
+// The certainties.
+const (
+	Identified Certainty = iota // its ID is known
+	Unresolved                  // it may be any cluster, because its route is unknown or it does not respond
+	Absent                      // its location has no cluster, or its cluster_id is unknown, as that of a new cluster is
+)
+
+// Cluster is a cluster as a plan knows it. Unless it is Identified, its route stands for its ID, and is empty if unknown.
+type Cluster struct {
+	ID        string
+	Certainty Certainty
+}
+
+// MayBe reports whether only a failure to resolve one of two clusters keeps them apart.
+func (c Certainty) MayBe(other Certainty) bool {
+	return c != Absent && other != Absent && (c == Unresolved || other == Unresolved)
 }
 
 // Intent is what the plan of one resource means for the objects of clusters.
@@ -36,6 +62,10 @@ type Intent struct {
 	Keeps map[Object]bool
 	// Drops are the objects that the apply deletes or renames.
 	Drops []Object
+	// OwnsIn and DropsIn describe the clusters of Owns and Drops.
+	OwnsIn, DropsIn Certainty
+	// MayAdopt means that the plan cannot tell whether the apply adopts an object.
+	MayAdopt bool
 	// Obstacle is why the resource cannot take over what it owns from another one in the same apply, or empty.
 	Obstacle string
 	// Changes is false if the apply does nothing for the resource.
@@ -70,6 +100,8 @@ type Ledger struct {
 		sync.Mutex
 		owners         map[string]bool
 		owned, dropped index
+		// These have the owners with an Obstacle, and all drops, without their clusters.
+		obstructedAnywhere, droppedAnywhere index
 	}
 }
 
@@ -95,6 +127,15 @@ func (l *Ledger) Enter(owner string, in Intent) (worst Conflict) {
 		}
 	}
 	for _, scope := range in.Owns {
+		if in.Obstacle != "" {
+			for _, other := range l.mu.droppedAnywhere.overlapping(scope.anywhere()) {
+				note(other, in.mayLose(other.Object, other.intent.DropsIn))
+			}
+			l.mu.obstructedAnywhere.add(entry{scope.anywhere(), owner, &in})
+		}
+		if in.OwnsIn != Identified && scope.ClusterID == "" { // two unknown routes need not lead to one cluster
+			continue
+		}
 		own := entry{scope, owner, &in}
 		for _, other := range l.mu.owned.overlapping(scope) {
 			note(other, sharing(own, other))
@@ -110,6 +151,11 @@ func (l *Ledger) Enter(owner string, in Intent) (worst Conflict) {
 			note(other, other.intent.losing(o))
 		}
 		l.mu.dropped.add(entry{scope, owner, &in})
+		scope = scope.anywhere()
+		for _, other := range l.mu.obstructedAnywhere.overlapping(scope) {
+			note(other, other.intent.mayLose(scope.Object, in.DropsIn))
+		}
+		l.mu.droppedAnywhere.add(entry{scope, owner, &in})
 	}
 	return worst
 }
@@ -138,6 +184,14 @@ func (in *Intent) losing(o Object) Conflict {
 		return Conflict{Reason: Obstructed, Object: o, Obstacle: in.Obstacle}
 	}
 	return Conflict{}
+}
+
+// mayLose is losing for an intent with an Obstacle, and an object of the same name that may be in the same cluster.
+func (in *Intent) mayLose(o Object, droppedIn Certainty) Conflict {
+	if !in.OwnsIn.MayBe(droppedIn) {
+		return Conflict{}
+	}
+	return Conflict{Reason: Obstructed, Object: o, Obstacle: in.Obstacle}
 }
 
 type entry struct {

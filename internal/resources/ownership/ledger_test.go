@@ -18,6 +18,12 @@ func TestConflicts(t *testing.T) {
 	dropper := Intent{Drops: []Object{key("a/k")}, Changes: true}
 	obstructed := prefix("a/")
 	obstructed.Obstacle = "it differs"
+	elsewhere := func(clusterID string, c Certainty) Intent {
+		in := owner(Object{ClusterID: clusterID, Kind: "key", Name: "a/k"})
+		in.OwnsIn, in.Obstacle = c, "it is unknown"
+		return in
+	}
+	unresolvedDropper := Intent{Drops: []Object{{ClusterID: "route", Kind: "key", Name: "a/k"}}, DropsIn: Unresolved}
 	for name, tc := range map[string]struct {
 		a, b Intent
 		want Reason
@@ -35,6 +41,12 @@ func TestConflicts(t *testing.T) {
 		"a move":                   {dropper, prefix("a/"), None},
 		"an obstructed move":       {dropper, obstructed, Obstructed},
 		"a key that is kept":       {dropper, idle, Kept},
+		"to an unknown cluster":    {dropper, elsewhere("", Unresolved), Obstructed},
+		"from a silent cluster":    {unresolvedDropper, obstructed, Obstructed},
+		"beside a silent cluster":  {unresolvedDropper, idle, None},
+		"to a new cluster":         {unresolvedDropper, elsewhere("", Absent), None},
+		"to another cluster":       {dropper, elsewhere("d", Identified), None},
+		"two unknown clusters":     {elsewhere("", Unresolved), elsewhere("", Unresolved), None},
 		"two destructions":         {dropper, dropper, None},
 	} {
 		var forward, backward, alone Ledger
@@ -67,6 +79,10 @@ func TestOrderIsIrrelevant(t *testing.T) {
 			}
 			if either() {
 				in.Drops = []Object{key(names[random.IntN(len(names))])}
+			}
+			in.OwnsIn, in.DropsIn = Certainty(random.IntN(3)), Certainty(random.IntN(3))
+			if in.OwnsIn != Identified && in.Owns != nil {
+				in.Owns[0].ClusterID = []string{"", "route"}[random.IntN(2)]
 			}
 			intents[i] = in
 		}

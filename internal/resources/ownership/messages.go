@@ -38,5 +38,16 @@ func Adoption(o Object) problem.Error {
 	return problem.Error{What: "This change adopts an existing " + o.Kind,
 		Why: fmt.Sprintf("the cluster already has %s, which this resource then manages, and deletes when it is destroyed", o),
 		Next: "If this plan also destroys the resource that has it now, it can be absent for a moment. To avoid that, " + handOver +
-			". If another state or provider alias keeps managing it, do not apply."}
+			". " + unseenOwner}
+}
+
+const unseenOwner = "If a resource of another state or provider alias has it, or one that -target excludes, forget that one first " +
+	"with a removed block: destroying it can delete the object without an error."
+
+// PossibleAdoption is the warning of a plan that cannot look for the objects of all new resources.
+func PossibleAdoption() problem.Error {
+	return problem.Error{What: "This plan may adopt existing objects",
+		Why: "the cluster, name or content of this resource, and possibly of others, is unknown or could not be looked up. " +
+			"If an equal key or ACL object exists, the resource then manages it, and deletes it when it is destroyed",
+		Next: "A new cluster has no such object. Otherwise apply what these resources depend on first, with -target, and plan again."}
 }
