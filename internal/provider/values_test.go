@@ -152,9 +152,9 @@ func (v *values) configure() {
 	}
 }
 
-// beginPlan keeps the plan of a key or an ACL object from being taken for that of its second owner.
+// beginPlan keeps the plan of a key, an ACL object or a pool from being taken for that of its second owner.
 func (v *values) beginPlan(name string) {
-	if strings.HasPrefix(name, "holdfast_kv") || strings.HasPrefix(name, "holdfast_acl") {
+	if strings.HasPrefix(name, "holdfast_kv") || strings.HasPrefix(name, "holdfast_acl") || name == "holdfast_client_pool" {
 		v.configure()
 	}
 }
