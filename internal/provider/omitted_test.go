@@ -57,7 +57,7 @@ var unwarned = map[string][]string{
 		"disk: iops size_gb throughput type", "side_disk: iops size_gb throughput type", "stores: attrs disk filesystem",
 		"dns_config: a_record_limit allow_stale cache_max_age disable_compression enable_additional_node_meta_txt enable_truncate",
 		"dns_config: max_stale node_ttl only_passing recursor_strategy recursor_timeout service_ttl soa udp_answer_limit use_cache",
-		"gce: boot_disk_gb boot_disk_type image instance_groups labels machine_type user zones", "leader_placement: mode preferred_locality",
+		"gce: boot_disk_gb boot_disk_type image instance_groups labels machine_type project user zones", "leader_placement: mode preferred_locality",
 		"limits: data_quota filter_max_cost http_body_timeout http_max_conns http_max_conns_per_client kv_max_value_size memory",
 		"limits: request_limits txn_max_req_len", "request_limits: client_read_rate client_write_rate read_rate write_rate",
 		"load_balancer: address dns_name drain_time rejoin_time", "log: buffering level",

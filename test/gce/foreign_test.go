@@ -105,7 +105,7 @@ func (f *foreign) removeExample(t *testing.T) {
 	}
 }
 
-func (f *foreign) newDisk(t *testing.T, node, device string, gb int64) {
+func (f *foreign) newDisk(t testing.TB, node, device string, gb int64) {
 	t.Helper()
 	f.done(f.disks.Insert(t.Context(), &computepb.InsertDiskRequest{Project: f.project, Zone: f.zones[node],
 		DiskResource: &computepb.Disk{Name: new(f.name + "-" + node + "-" + device), SizeGb: &gb}}))

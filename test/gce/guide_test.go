@@ -83,7 +83,7 @@ type guide struct {
 	homes map[string]string // by operator; each holds only an SSH key
 }
 
-func readFile(t *testing.T, path string) string {
+func readFile(t testing.TB, path string) string {
 	t.Helper()
 	text, err := os.ReadFile(path)
 	must(t, err)

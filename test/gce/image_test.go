@@ -136,7 +136,7 @@ func (c *cloud) bakedNode(t *testing.T) {
 }
 
 // output runs a command on a node's machine and returns its output.
-func (c *cloud) output(t *testing.T, node, command string) string {
+func (c *cloud) output(t testing.TB, node, command string) string {
 	t.Helper()
 	shell := c.newShell(node)
 	defer shell.Drop()

@@ -16,7 +16,7 @@ import (
 
 // Within polls the condition yes until it returns true, and fails the test if that takes longer than the duration bound. On
 // timeout, it logs the strings that the arguments why point to. The condition may update them to explain the failure.
-func Within(t *testing.T, bound time.Duration, what string, yes func() bool, why ...*string) {
+func Within(t testing.TB, bound time.Duration, what string, yes func() bool, why ...*string) {
 	t.Helper()
 	began := time.Now()
 	if !Until(300*time.Millisecond, bound, yes) {
