@@ -13,6 +13,7 @@ import (
 	"strconv"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -61,8 +62,14 @@ func (r *rebootable) reboot() {
 // rebuild replaces the named servers by empty ones at the same addresses, which form a new cluster.
 func (c *Cluster) rebuild(names ...string) {
 	c.tb.Helper()
+	c.rebuildAs("5f1d3c52-0000-4000-8000-000000000002", names...)
+}
+
+// rebuildAs is rebuild with the ID of the new cluster.
+func (c *Cluster) rebuildAs(id string, names ...string) {
+	c.tb.Helper()
 	c.killAll(names...)
-	c.id, c.dir = "5f1d3c52-0000-4000-8000-000000000002", storeDir(c.tb)
+	c.id, c.dir = id, storeDir(c.tb)
 	var servers []node.Server
 	for _, name := range names {
 		servers = append(servers, node.Server{Name: name, Address: c.address(name), Voter: true})
@@ -153,7 +160,8 @@ func TestClientFollowsARebuiltCluster(t *testing.T) {
 }
 
 // The only server that a client node lists is gone for good, and the others are rebuilt. The test fails if successor ignores the
-// namesakes, and its second case also if the node then forgets their addresses.
+// namesakes, and its second case also if the node then forgets their addresses. Once a cluster runs at the listed address, a restart
+// leads there. That fails if the node saves that address as one that has led to the namesakes.
 func TestClientFollowsItsRebuiltServers(t *testing.T) {
 	t.Parallel()
 	for name, running := range map[string]bool{"while it runs": true, "while it is off": false} {
@@ -174,13 +182,22 @@ func TestClientFollowsItsRebuiltServers(t *testing.T) {
 				}
 				c.Kill("a")
 				c.rebuild("b", "c")
+				if !running {
+					client.reboot()
+				}
+				time.Sleep(10 * time.Second) // for which the node waits for its former servers
 				if running {
 					c.awaitRestart(client)
+					client.reboot()
 				}
-				client.reboot()
 				c.awaitResponse(client, "/v1/kv/k?raw", "new")
 				c.expectResponse(client, "PUT /v1/agent/service/register", `{"Name": "web"}`, http.StatusOK, "")
 				c.awaitResponse(c.Node("b"), "/v1/health/service/web?passing", `"Node":"k"`)
+
+				c.rebuildAs("5f1d3c52-0000-4000-8000-000000000003", "a")
+				c.Put("a", "k", "configured")
+				client.reboot()
+				c.awaitResponse(client, "/v1/kv/k?raw", "configured")
 			})
 		})
 	}

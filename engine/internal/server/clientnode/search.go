@@ -12,8 +12,10 @@ import (
 	"math/rand/v2"
 	"net"
 	"net/http"
+	"net/netip"
 	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -47,6 +49,9 @@ const (
 	// absenceLimit is how long the node's servers must be absent before it follows another cluster, unless that has taken the
 	// addresses of most of them. It exceeds a restart of a server.
 	absenceLimit = 30 * time.Second
+	// namesakeLimit is how long they must be absent before it follows a cluster at no configured address, so that a failed lookup
+	// of those is repeated first. It is short because the new servers call themselves healthy meanwhile.
+	namesakeLimit = 2 * maxSearchPause
 )
 
 // configured returns the addresses at which the node accepts any cluster that matches its configuration: those of retry_join, and
@@ -105,7 +110,11 @@ func (c *Client) run() {
 			c.wg.Go(func() { c.joinGossip(seed, isConfigured) })
 			c.wg.Go(func() { c.access.follow(c.ctx) })
 			c.wg.Go(c.watchForRebuild)
-			if !isConfigured { // the configured addresses may lead elsewhere
+			switch {
+			case isConfigured:
+			case c.replaced.Load(): // no configured address has ever led to this cluster
+				configured = nil
+			default: // the configured addresses may lead elsewhere by now
 				configured = c.known.Configured
 			}
 			if c.cfg.Dir != "" {
@@ -173,7 +182,7 @@ func (c *Client) watchForRebuild() {
 		configured := c.configured(lookup)
 		cancel()
 		if id, found := c.otherCluster(configured, c.withKnownServers(nil), c.servers.Absent()); found && !c.servers.Ready() {
-			c.rememberSuccessor(id, configured)
+			c.rememberSuccessor(id)
 			c.front.RestartInOtherCluster(id, "no server of the former one responds")
 			return
 		}
@@ -206,12 +215,28 @@ func (c *Client) otherCluster(configured, known []string, absent time.Duration) 
 	var namesakes []string
 	for i, address := range addresses {
 		clusters[address] = found[i].cluster
-		if slices.Contains(known, address) && found[i].node != "" && found[i].node == names[address] {
+		if slices.Contains(known, address) && isNamesake(found[i].node, names[address], address) {
 			namesakes = append(namesakes, address)
 		}
 	}
 	id = successor(c.front.Mux().ClusterID(), clusters, configured, known, namesakes, absent)
 	return id, id != ""
+}
+
+// separators removes the characters between the parts of an address, also as a host name spells them.
+var separators = strings.NewReplacer(".", "", ":", "", "-", "", "_", "")
+
+// isNamesake reports whether the name of the server at an address suggests that it replaces the former one there. A name such as
+// ip-10-0-0-2 does not, because every machine at that address gets it.
+func isNamesake(name, former, address string) bool {
+	if name == "" || name != former {
+		return false
+	}
+	at, err := netip.ParseAddrPort(address)
+	if err != nil {
+		return true
+	}
+	return !strings.Contains(separators.Replace(strings.ToLower(name)), separators.Replace(at.Addr().String()))
 }
 
 // successor returns the cluster that has replaced the one with the ID own, or the empty string. clusters has the ID of the cluster
@@ -232,6 +257,9 @@ func successor(own string, clusters map[string]string, configured, known, namesa
 		if id := clusters[address]; id != "" && id != abandoned {
 			return id
 		}
+	}
+	if absent < namesakeLimit {
+		return ""
 	}
 	rebuilt := map[string]int{}
 	for _, address := range namesakes {

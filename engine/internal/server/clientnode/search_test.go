@@ -48,3 +48,33 @@ func TestSuccessorAtKnownAddresses(t *testing.T) {
 		}
 	}
 }
+
+// The test fails if successor follows namesakes as early as a configured cluster.
+func TestNamesakesMustWait(t *testing.T) {
+	known := []string{"a", "b", "c"}
+	clusters := map[string]string{"a": "new", "b": "new"}
+	for absent, want := range map[time.Duration]string{namesakeLimit - time.Second: "", namesakeLimit: "new"} {
+		if got := successor("own", clusters, nil, known, known[:2], absent); got != want {
+			t.Errorf("after %v, it follows %q, not %q", absent, got, want)
+		}
+	}
+}
+
+func TestIsNamesake(t *testing.T) {
+	for _, tc := range []struct {
+		name, former, address string
+		want                  bool
+	}{
+		{"consul-2", "consul-2", "10.0.0.2:8300", true},
+		{"consul-2", "consul-2", "consul-2:8300", true},
+		{"consul-2", "consul-3", "10.0.0.2:8300", false},
+		{"", "", "10.0.0.2:8300", false},
+		{"10.0.0.2", "10.0.0.2", "10.0.0.2:8300", false},
+		{"ip-10-0-0-2.ec2.internal", "ip-10-0-0-2.ec2.internal", "10.0.0.2:8300", false},
+		{"node-FD00--2", "node-FD00--2", "[fd00::2]:8300", false},
+	} {
+		if got := isNamesake(tc.name, tc.former, tc.address); got != tc.want {
+			t.Errorf("%q after %q at %s: got %t", tc.name, tc.former, tc.address, got)
+		}
+	}
+}
