@@ -59,7 +59,6 @@ func (s *machine) configureDiscoveryLocked(cfg *node.Config) {
 	default:
 		cfg.Gossip.Join = addressesOf(w.members())
 	}
-	s.mu.join = cfg.Gossip.Join
 	if s.isClient() {
 		cfg.ClusterID = ""
 		return

@@ -51,8 +51,7 @@ type machine struct {
 		busy       bool           // a process uses the disks, even if it is dead
 		outages    []func()       // the ends of the faults that schedule.Start ends
 		list       []node.Server  // in its configuration file
-		join       []string       // with discovery, the addresses in the file that its process has read
-		scripted   bool           // a script replaces those
+		scripted   bool           // a script joins it, and its file has no retry_join
 		stores     int            // number of times the stores were created
 		prepare    []func() error // changes to its directory before the next start
 		down       int            // number of faults that keep it down

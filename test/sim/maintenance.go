@@ -7,7 +7,6 @@ import (
 	"bytes"
 	"context"
 	"fmt"
-	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
@@ -23,7 +22,8 @@ func (w *world) retire(e schedule.Event) {
 	}
 }
 
-// rebuild replaces all servers by empty ones with the same names and addresses, and restores a snapshot there.
+// rebuild replaces all servers by empty ones with the same names and addresses, and restores a snapshot there. Client
+// nodes follow unaided, even if the server in their retry_join is gone.
 func (w *world) rebuild() {
 	members := w.members()
 	var snapshot bytes.Buffer
@@ -45,7 +45,6 @@ func (w *world) rebuild() {
 		archive := bytes.NewReader(snapshot.Bytes())
 		return members[0].api.RestoreSnapshot(ctx, archive, archive.Size(), api.Restore{OtherCluster: true})
 	})
-	w.redirectClients()
 	w.awaitWrites(members)
 }
 
@@ -60,21 +59,6 @@ func (w *world) forgetCluster() {
 	w.state.Lock()
 	defer w.state.Unlock()
 	clear(w.state.wiped)
-}
-
-// redirectClients restarts the client nodes whose retry_join names no current server, with a new file. They must not follow
-// a cluster that they would not accept after a restart.
-func (w *world) redirectClients() {
-	current := addressesOf(w.members())
-	for _, x := range w.clients() {
-		x.mu.Lock()
-		join := x.mu.join
-		x.mu.Unlock()
-		if len(join) > 0 && !slices.Contains(current, join[0]) {
-			w.Note("%s gets the address of a new server", x.name)
-			w.stopAndWait(x, (*machine).terminate)()
-		}
-	}
 }
 
 // upgrade restarts each node with the next version when autopilot is healthy, and then raises the format level. There is only
