@@ -25,9 +25,14 @@ type application struct {
 	round int
 	// written has the keys of the rounds that have succeeded.
 	written []string
-	// session holds the lock, and lostLock is set when it has ended.
-	session  string
-	lostLock bool
+	// session is that of the lock's holder, and held is set once it has acquired the lock.
+	session string
+	held    bool
+	// intruder is the node that has acquired the lock since the holder last looked, if any.
+	intruder string
+	// These are copied to the Outcome of each step.
+	lostLock     bool
+	secondHolder string
 
 	watchers map[string]*watcher // by client node
 	watching sync.WaitGroup
@@ -131,16 +136,37 @@ func acquire(ctx context.Context, a *agent, session string) (acquired bool, err 
 	return acquired, err
 }
 
-// holdLock keeps the lock, or acquires it with a new session if the former one has ended.
+// inspectLock records what has happened to the lock since the last attempt, and forgets a session that has ended.
+func (app *application) inspectLock(ctx context.Context, a *agent) error {
+	var entries []struct{ Session string }
+	err := a.call(ctx, appToken, "GET /v1/kv/app/lock?consistent", "", &entries)
+	if err != nil && !hasStatus(err, http.StatusNotFound) {
+		return err
+	}
+	var sessions []struct{ ID string }
+	if err := a.call(ctx, appToken, "GET /v1/session/info/"+app.session+"?consistent", "", &sessions); err != nil {
+		return err
+	}
+	lives := len(sessions) > 0
+	holds := lives && len(entries) == 1 && entries[0].Session == app.session
+	if app.held && !holds {
+		app.held = false
+		app.lostLock = true
+	}
+	if !lives {
+		app.session = ""
+	} else if app.intruder != "" {
+		app.secondHolder = app.intruder
+	}
+	app.intruder = ""
+	return nil
+}
+
+// holdLock keeps the lock, or acquires it again after recording its loss.
 func (app *application) holdLock(ctx context.Context, a *agent) error {
 	if app.session != "" {
-		var found []struct{ ID string }
-		if err := a.call(ctx, appToken, "GET /v1/session/info/"+app.session+"?consistent", "", &found); err != nil {
+		if err := app.inspectLock(ctx, a); err != nil {
 			return err
-		}
-		if len(found) == 0 {
-			app.session = ""
-			app.lostLock = true
 		}
 	}
 	if app.session == "" {
@@ -151,13 +177,18 @@ func (app *application) holdLock(ctx context.Context, a *agent) error {
 		app.session = session
 	}
 	acquired, err := acquire(ctx, a, app.session)
-	if err == nil && !acquired {
+	if err != nil {
+		return err
+	}
+	if !acquired {
 		return fmt.Errorf("%s cannot acquire the lock", a.Name)
 	}
-	return err
+	app.held = true
+	return nil
 }
 
-// contend requires that a second session cannot acquire the lock.
+// contend requires that a second session cannot acquire the lock. If it can, the next attempt finds out whether the
+// holder's session had ended.
 func (app *application) contend(ctx context.Context, a *agent) error {
 	session, err := newSession(ctx, a)
 	if err != nil {
@@ -165,6 +196,7 @@ func (app *application) contend(ctx context.Context, a *agent) error {
 	}
 	acquired, err := acquire(ctx, a, session)
 	if acquired {
+		app.intruder = a.Name
 		err = fmt.Errorf("%s acquired the lock that %s holds", a.Name, lockHolder)
 	}
 	return errors.Join(err, a.call(ctx, appToken, "PUT /v1/session/destroy/"+session, "", nil))

@@ -78,13 +78,13 @@ func (l Layout) Config(n Node, address string, retryJoin []string) map[string]an
 }
 
 // Ports returns the ports at which a node's firewall admits other machines: those that Consul documents for its agents
-// among themselves. A client node of Holdfast 0.5.0 also needs port 8300, and keeps it after an upgrade.
+// among themselves. A client node of Holdfast 0.5.0 needs port 8300 instead, and keeps it after an upgrade.
 func (n Node) Ports(holdfast bool) (tcp, udp []uint16) {
 	switch {
 	case n.Server:
 		return []uint16{8300, 8301, 8302}, []uint16{8301, 8302}
 	case holdfast && (n.Old || n.Upgraded):
-		return []uint16{8300, 8301}, []uint16{8300, 8301}
+		return []uint16{8300}, []uint16{8300}
 	}
 	return []uint16{8301}, []uint16{8301}
 }

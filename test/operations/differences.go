@@ -8,7 +8,7 @@ type Remedy int
 
 // The remedies.
 const (
-	// RestartClients restarts the client nodes.
+	// RestartClients restarts the client nodes with a running server in their retry_join.
 	RestartClients Remedy = iota + 1
 	// ListAllServers restarts the step's node with all servers in its retry_join.
 	ListAllServers

@@ -13,9 +13,9 @@
 //
 // # Running it
 //
-// A tour with every step runs in plain text, with TLS and default deny, and with client nodes of the latest release. The
-// night's seed adds three sequences. A failure prints its sequence, and saves the nodes' logs as bin/operations-*.log. A
-// generated sequence in which both programs get stuck counts as skipped.
+// A tour with every step runs with TLS and default deny, with client nodes of the latest release, and in plain text without
+// the upgrade. The night's seed adds three sequences. A failure prints its sequence, and saves the nodes' logs as
+// bin/operations-*.log. A generated sequence in which both programs get stuck counts as skipped.
 //
 //	make testoperations SEQUENCES=12    # every kind of discovery in each kind of cluster
 //	make testoperations SEQUENCE='list-one secure: replace s1, reboot c1 without s2'

@@ -12,15 +12,19 @@ import (
 
 // tour has every verb once. It moves a server before the upgrade, and rebuilds servers that the client nodes did not know at
 // first.
-const tour = "move s2, upgrade, add, join, kill leader, remove s3, replace s2, pause leader, leave s4, wipe s5, " +
+const tour = "move s2, upgrade, " + afterUpgrade
+
+const afterUpgrade = "add, join, kill leader, remove s3, replace s2, pause leader, leave s4, wipe s5, " +
 	"reboot c2 without s1, restart leader, rebuild"
 
-// Fixed has the sequences that run every night. Together they meet every documented difference.
+// Fixed has the sequences that run every night. Together they meet every documented difference. The first does not
+// upgrade, because only new client nodes fit Consul's firewall.
 var Fixed = []struct{ Name, Text string }{
-	{"tour", "list-one: " + tour},
+	{"tour", "list-one: move s2, " + afterUpgrade},
 	{"tour-secure", "list-all secure: " + tour},
 	{"tour-old-clients", "list-one old-clients: " + tour},
 	{"rebuilt-unlisted", "list-one: replace s1, rebuild"},
+	{"rebuilt-unlisted-secure", "list-one secure: replace s1, rebuild"},
 	{"emptied-seed", "seed secure: wipe s1 without peers"},
 }
 

@@ -9,6 +9,7 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"time"
 
@@ -47,15 +48,20 @@ func (r *runner) run(ctx context.Context, s Sequence) (run Run) {
 		r.began = time.Now()
 		r.outcome = Outcome{}
 		r.app.lostLock = false
+		r.app.secondHolder = ""
 		if r.holdfast {
 			r.remedies = r.layout.Remedies(step)
 		}
 		err := r.perform(ctx, step)
+		if err == nil && r.holdfast && (step.Verb == Form || step.Verb == Upgrade) {
+			err = r.awaitHealthy(ctx)
+		}
 		if err != nil {
 			r.outcome.Stuck = err.Error()
 			r.outcome.Remedied = false
 		}
 		r.outcome.LostLock = r.app.lostLock
+		r.outcome.SecondHolder = r.app.secondHolder
 		run = append(run, r.outcome)
 		r.logf("%s %-8s step %d (%s) took %.0f s%s", time.Now().Format(time.TimeOnly), r.name, i, step, time.Since(r.began).Seconds(), remarks(r.outcome))
 		if err != nil {
@@ -78,6 +84,29 @@ func remarks(o Outcome) (text string) {
 	return text
 }
 
+// status runs consul status -check on a node. No host agent runs there, and one on the test's machine must not be asked.
+func (r *runner) status(ctx context.Context, a *agent) (string, error) {
+	return r.command(ctx, a, managementToken, "status", "-check", "-agent-socket", filepath.Join(r.dir, "no-agent"))
+}
+
+// awaitHealthy requires the status to succeed on each node that the step has started. A command that always fails would
+// otherwise pass for an honest one.
+func (r *runner) awaitHealthy(ctx context.Context) error {
+	for _, n := range r.layout.Nodes() {
+		if r.step.Verb == Upgrade && n.Old {
+			continue
+		}
+		err := r.retry(ctx, func() error {
+			_, err := r.status(ctx, r.agents[n.Name])
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
 // logStatus logs what a server and a client node of Holdfast tell an operator.
 func (r *runner) logStatus(ctx context.Context) {
 	if !r.holdfast {
@@ -85,7 +114,7 @@ func (r *runner) logStatus(ctx context.Context) {
 	}
 	for _, a := range []*agent{r.operator(), r.agents[lockHolder]} {
 		if a != nil {
-			status, _ := r.command(ctx, a, managementToken, "status") // the output has the reason of a failure
+			status, _ := r.status(ctx, a) // the output has the reason of a failure
 			r.logf("status at %s:\n%s", a.Name, status)
 		}
 	}
@@ -136,7 +165,7 @@ func (r *runner) poll(ctx context.Context, away string, limit time.Duration) err
 		}
 		if failed := r.app.check(ctx, servers, clients); failed != nil {
 			if r.holdfast && time.Since(sampled) > statusInterval {
-				r.sampleStatus(ctx, failed)
+				r.sampleStatus(ctx, failed, servers[0])
 				sampled = time.Now()
 			}
 			return failed.error
@@ -156,11 +185,20 @@ func (r *runner) poll(ctx context.Context, away string, limit time.Duration) err
 // permanent ends a wait, because nothing restarts a node that has exited.
 func permanent(a *agent, exit error) error { return wait.Permanent(fmt.Errorf("%s: %w", a.Name, exit)) }
 
-// sampleStatus records whether the node at which an application has failed calls the cluster healthy.
-func (r *runner) sampleStatus(ctx context.Context, failed *failure) {
+// sampleStatus records whether the node at which an application has failed, or a server, calls the cluster healthy. It is
+// a documented difference that servers do not notice client nodes of the latest release that are cut off.
+func (r *runner) sampleStatus(ctx context.Context, failed *failure, server *agent) {
+	asked := []*agent{failed.at}
+	hasOldClients := slices.ContainsFunc(r.layout.Clients, func(n Node) bool { return r.agents[n.Name].Old })
+	if !failed.at.Server && !hasOldClients {
+		asked = append(asked, server)
+	}
 	sample := Sample{At: time.Since(r.began)}
-	if _, err := r.command(ctx, failed.at, managementToken, "status", "-check"); err == nil {
-		sample.Misleading = failed.Error()
+	for _, a := range asked {
+		if _, err := r.status(ctx, a); err == nil {
+			sample.Misleading = fmt.Sprintf("%v (status at %s)", failed.error, a.Name)
+			break
+		}
 	}
 	r.outcome.Samples = append(r.outcome.Samples, sample)
 }

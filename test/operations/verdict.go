@@ -23,13 +23,14 @@ type Outcome struct {
 	Stuck string
 	// Remedied means that everything recovered after the remedy of a documented difference.
 	Remedied bool
-	// LostLock means that the application's session ended, and with it its lock.
+	// LostLock means that the application no longer had its lock, with or without its session.
 	LostLock bool
-	Samples  []Sample
+	// SecondHolder is the node that acquired the lock while the session of its holder existed, if any.
+	SecondHolder string
+	Samples      []Sample
 }
 
-// A Sample is what the status of a node said when an application had just failed there. A success is a sample that is
-// not Misleading.
+// A Sample is what the status said when an application had just failed. A success is a sample that is not Misleading.
 type Sample struct {
 	At time.Duration
 	// Misleading is the failure, if the status was "healthy".
@@ -49,6 +50,7 @@ const lockHolder = "c1"
 //     is no excuse. In a documented difference, the remedy must recover it.
 //  2. Its status is "healthy" only while applications are served.
 //  3. A lock outlasts a step that leaves its holder and its session alone, unless Consul loses it too.
+//  4. A lock never has two holders.
 func Judge(s Sequence, consul, holdfast Run) (violations []string) {
 	if len(consul) == 0 || consul[0].Stuck != "" {
 		violations = append(violations, "Consul did not form a cluster, so nothing was compared")
@@ -73,6 +75,9 @@ func Judge(s Sequence, consul, holdfast Run) (violations []string) {
 		}
 		if ours.LostLock && !theirs.LostLock && !endsSessions(step) {
 			report("the application lost its lock")
+		}
+		if ours.SecondHolder != "" {
+			report("%s acquired the lock while the session of its holder existed", ours.SecondHolder)
 		}
 		if ours.Stuck != "" && (!documented || !ours.Remedied) {
 			switch {

@@ -48,6 +48,7 @@ func TestJudge(t *testing.T) {
 
 		{"both lose the lock", kills, Run{fine, unlocked, fine}, Run{fine, unlocked, fine}, ""},
 		{"the holder reboots", "seed: reboot c1", Run{fine, fine}, Run{fine, unlocked}, ""},
+		{"a lock has two holders", "seed: rebuild", Run{fine, unlocked}, Run{fine, {LostLock: true, SecondHolder: "c2"}}, "step 1 (rebuild): c2 acquired the lock while the session of its holder existed"},
 		{"another node reboots", "seed: reboot c2", Run{fine, fine}, Run{fine, unlocked}, "step 1 (reboot c2): the application lost its lock"},
 	} {
 		var want []string
