@@ -11,6 +11,7 @@ import (
 	"net/http"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
@@ -35,6 +36,7 @@ func BenchmarkKeys(b *testing.B) {
 	}
 	c.configure("zones", `{ a = "us-east4-a" }`)
 	c.tf.Must(b, 0, "apply", "-auto-approve")
+	c.tf.Timeout = 30 * time.Minute // Terraform writes its whole state after each key
 	before := len(c.server.Calls())
 	for round := 0; b.Loop(); round++ {
 		c.tf.File(b, "keys.tf", fmt.Sprintf(manyKeys, *benchKeys, round))

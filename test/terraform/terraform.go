@@ -30,7 +30,9 @@ type Dir struct {
 	Env  []string
 	// Record, if set, is called before each apply that Run executes. The function that it returns is called after the
 	// apply and reports the events on each node, which must match the plan.
-	Record   func() func() map[string]planned.Events
+	Record func() func() map[string]planned.Events
+	// Timeout limits one command. Zero means commandTimeout.
+	Timeout  time.Duration
 	program  string
 	progress string // the file named by HOLDFAST_PROGRESS
 }
@@ -105,12 +107,13 @@ func (tf *Dir) JSON(t testing.TB, name string, value any) {
 	tf.File(t, name, string(b))
 }
 
-// commandTimeout is the timeout of one command.
+// commandTimeout is the default timeout of one command.
 const commandTimeout = 8 * time.Minute
 
 // Command is a running terraform command.
 type Command struct {
 	args  []string
+	limit time.Duration
 	cmd   *exec.Cmd
 	out   bytes.Buffer  // read only after Ended is closed
 	err   error         // likewise
@@ -123,7 +126,7 @@ func (tf *Dir) Start(t testing.TB, args ...string) *Command {
 	if err := os.Remove(tf.progress); err != nil && !errors.Is(err, os.ErrNotExist) {
 		t.Fatal(err)
 	}
-	b := &Command{args: args, Ended: make(chan struct{})}
+	b := &Command{args: args, limit: cmp.Or(tf.Timeout, commandTimeout), Ended: make(chan struct{})}
 	b.cmd = exec.CommandContext(t.Context(), tf.program, withoutColor(args)...)
 	b.cmd.Dir, b.cmd.Env, b.cmd.Stdout, b.cmd.Stderr = tf.Path, tf.Env, &b.out, &b.out
 	b.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
@@ -158,14 +161,14 @@ func withoutColor(args []string) []string {
 // Wait waits for the command and returns its exit code and output.
 func (b *Command) Wait(t testing.TB) (code int, out string) {
 	t.Helper()
-	timer := time.NewTimer(commandTimeout)
+	timer := time.NewTimer(b.limit)
 	defer timer.Stop()
 	select {
 	case <-b.Ended:
 	case <-timer.C:
 		_ = syscall.Kill(-b.cmd.Process.Pid, syscall.SIGKILL) // not yet reaped, so the PID is still valid
 		<-b.Ended
-		t.Fatalf("terraform %s: timed out after %s:\n%s", b.args[0], commandTimeout, b.out.String())
+		t.Fatalf("terraform %s: timed out after %s:\n%s", b.args[0], b.limit, b.out.String())
 	}
 	if exit, ok := errors.AsType[*exec.ExitError](b.err); ok {
 		return exit.ExitCode(), b.out.String()
