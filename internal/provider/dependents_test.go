@@ -63,7 +63,7 @@ secret_id_wo = "`+secret+`"`))
 	tf.must(0, "apply", "-auto-approve")
 	key := func(name string) {
 		tf.file("key.tf", "provider \"holdfast\" {\nalias = \"ci\"\napi = { token = \""+secret+"\" }\n}\n"+
-			dependent("holdfast_kv", "k", "provider = holdfast.ci\nvalue = \"v\"\nkey = \""+name+"\""))
+			dependent("holdfast_kv", "k", "provider = holdfast.ci\ndepends_on = [holdfast_acl_token.ci]\nvalue = \"v\"\nkey = \""+name+"\""))
 	}
 	key("payments/limit")
 	tf.requireOutput(tf.must(1, "apply", "-auto-approve"), "the token lacks a permission")
