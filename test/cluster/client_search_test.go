@@ -160,8 +160,8 @@ func TestClientFollowsARebuiltCluster(t *testing.T) {
 }
 
 // The only server that a client node lists is gone for good, and the others are rebuilt. The test fails if successor ignores the
-// namesakes, and its second case also if the node then forgets their addresses. Once a cluster runs at the listed address, a restart
-// leads there. That fails if the node saves that address as one that has led to the namesakes.
+// namesakes, and its second case also if the node then forgets their addresses. When another cluster appears at the listed address,
+// the node stays with its own, also after a restart. That fails if it has not saved that address with the namesakes.
 func TestClientFollowsItsRebuiltServers(t *testing.T) {
 	t.Parallel()
 	for name, running := range map[string]bool{"while it runs": true, "while it is off": false} {
@@ -197,7 +197,7 @@ func TestClientFollowsItsRebuiltServers(t *testing.T) {
 				c.rebuildAs("5f1d3c52-0000-4000-8000-000000000003", "a")
 				c.Put("a", "k", "configured")
 				client.reboot()
-				c.awaitResponse(client, "/v1/kv/k?raw", "configured")
+				c.awaitResponse(client, "/v1/kv/k?raw", "new")
 			})
 		})
 	}

@@ -33,8 +33,8 @@ type knownCluster struct {
 	Servers []string `json:"servers"`
 	// Names has the node names of those servers, by address.
 	Names map[string]string `json:"names,omitempty"`
-	// Configured are the addresses that the node's configuration gave when it found that cluster. It is empty if none of them
-	// has led there, so that each start prefers a cluster at the configured addresses.
+	// Configured are the addresses that the node's configuration gave when it found that cluster. It is empty if their lookup
+	// failed then, so that a later start prefers a cluster at the configured addresses.
 	Configured []string `json:"configured"`
 }
 
@@ -104,12 +104,11 @@ func (c *Client) rememberServers(configured []string) {
 }
 
 // rememberSuccessor records the cluster that has replaced the node's, so that the next start does not wait for the former one again.
-// That start records the configured addresses, if they lead there.
-func (c *Client) rememberSuccessor(id string) {
+func (c *Client) rememberSuccessor(id string, configured []string) {
 	if c.cfg.Dir == "" {
 		return
 	}
-	next := knownCluster{ID: id, Servers: c.withKnownServers(nil), Names: c.knownNames()}
+	next := knownCluster{ID: id, Servers: c.withKnownServers(nil), Names: c.knownNames(), Configured: slices.Sorted(slices.Values(configured))}
 	if err := next.write(c.cfg.Dir); err != nil {
 		c.log.Warn("cannot save the ID of the new cluster: the next start first looks for the former one", "error", err)
 	}

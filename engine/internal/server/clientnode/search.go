@@ -110,11 +110,7 @@ func (c *Client) run() {
 			c.wg.Go(func() { c.joinGossip(seed, isConfigured) })
 			c.wg.Go(func() { c.access.follow(c.ctx) })
 			c.wg.Go(c.watchForRebuild)
-			switch {
-			case isConfigured:
-			case c.replaced.Load(): // no configured address has ever led to this cluster
-				configured = nil
-			default: // the configured addresses may lead elsewhere by now
+			if !isConfigured && !c.replaced.Load() { // the configured addresses may lead elsewhere by now
 				configured = c.known.Configured
 			}
 			if c.cfg.Dir != "" {
@@ -182,7 +178,7 @@ func (c *Client) watchForRebuild() {
 		configured := c.configured(lookup)
 		cancel()
 		if id, found := c.otherCluster(configured, c.withKnownServers(nil), c.servers.Absent()); found && !c.servers.Ready() {
-			c.rememberSuccessor(id)
+			c.rememberSuccessor(id, configured)
 			c.front.RestartInOtherCluster(id, "no server of the former one responds")
 			return
 		}
