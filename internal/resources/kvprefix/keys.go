@@ -58,6 +58,20 @@ func (m *model) declared() declared {
 	return all
 }
 
+// declaredSince is declared for the plan of an update. A value that the state already has proves nothing, because ignore_changes
+// may have carried it over. Such a key stays as it was in own, and a refresh still shows that it has changed.
+func (m *model) declaredSince(state *model, own declared) declared {
+	all := m.declared()
+	was := state.values()
+	for key, value := range m.values() {
+		old, had := was[key]
+		if had && old == value && !own[key] {
+			delete(all, key)
+		}
+	}
+	return all
+}
+
 // show copies the current keys into the model, and returns their versions. It copies a new value only for a declared key,
 // because any other may be a secret. A model without values is an import, which declares all keys.
 func (m *model) show(current []api.KVPair, own declared) versions {
@@ -66,9 +80,10 @@ func (m *model) show(current []api.KVPair, own declared) versions {
 	for _, pair := range current {
 		value := encodeValue(pair.Value)
 		switch old, had := was[pair.Key]; {
-		case m.Values.IsNull(), own[pair.Key]:
-		case !had, old == undeclaredValue:
+		case m.Values.IsNull():
+		case !had, old == undeclaredValue: // a deleted key can leave the configuration without an update, and so stay in own
 			value = undeclaredValue
+		case own[pair.Key]:
 		case old != value:
 			value = changedValue
 		}

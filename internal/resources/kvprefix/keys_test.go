@@ -66,3 +66,39 @@ func TestUndeclaredValuesStayHidden(t *testing.T) {
 		}
 	}
 }
+
+func withValues(values map[string]string) *model {
+	elements := map[string]attr.Value{}
+	for name, value := range values {
+		elements[name] = types.StringValue(value)
+	}
+	return &model{Prefix: types.StringValue("p/"), Values: types.MapValueMust(types.StringType, elements)}
+}
+
+// A declared key is deleted, and then written by another client. If the configuration still has it, the version lets an update
+// overwrite it and declare it again. It fails if show consults the record first.
+func TestDeletedKeyIsNoLongerDeclared(t *testing.T) {
+	config := map[string]string{"password": "initial"}
+	m := withValues(config)
+	own := m.declared()
+	m.show(nil, own)
+	for range 2 {
+		shown := m.show([]api.KVPair{{Key: "p/password", Value: []byte("secret"), ModifyIndex: 7}}, own)
+		if held := m.held(shown)["p/password"]; string(held.Data) != undeclaredValue || held.Index != 7 {
+			t.Errorf("the state has %q in version %d", held.Data, held.Index)
+		}
+	}
+	if !withValues(config).declaredSince(m, own)["p/password"] {
+		t.Error("an update does not declare it again")
+	}
+}
+
+// It fails if an update declares every key that has a value in the plan.
+func TestUpdateDeclaresWhatItChanges(t *testing.T) {
+	state := withValues(map[string]string{"own": "1", "ignored": "1", "edited": "1", "drifted": changedValue, "dropped": "1", "stale": undeclaredValue})
+	plan := withValues(map[string]string{"own": "1", "ignored": "1", "edited": "2", "drifted": "1", "added": "", "stale": undeclaredValue})
+	got := plan.declaredSince(state, declared{"p/own": true, "p/dropped": true, "p/stale": true})
+	if want := (declared{"p/own": true, "p/edited": true, "p/drifted": true, "p/added": true}); !maps.Equal(got, want) {
+		t.Errorf("got %v, want %v", got, want)
+	}
+}

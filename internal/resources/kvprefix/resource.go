@@ -187,7 +187,8 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		resp.Diagnostics.Append(notWritten(err))
 		return
 	}
-	m.declared().save(ctx, resp.Private, &resp.Diagnostics)
+	own := loadDeclared(ctx, req.Private, &resp.Diagnostics)
+	m.declaredSince(&was, own).save(ctx, resp.Private, &resp.Diagnostics)
 	versions(result.Versions).save(ctx, resp.Private, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 }
