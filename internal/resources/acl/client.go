@@ -98,7 +98,7 @@ func (b *base) do(ctx context.Context, w *Where, fn func(context.Context, *api.C
 }
 
 // exclusively is do for a change that must not overlap with another one of that kind of object. The wait for its turn does not
-// count against requestTimeout.
+// count against requestTimeout, but fails if an earlier change times out.
 func (b *base) exclusively(ctx context.Context, w *Where, kind string, fn func(context.Context, *api.Client) error) error {
 	connect := func(context.Context, *api.Client) error { return nil } // it fills in the cluster's ID, which selects the lock
 	if err := b.do(ctx, w, connect); err != nil {
@@ -187,6 +187,8 @@ func advice(err error) (field, next string) {
 	const first = "Specify one that exists in the cluster. To create one from the same configuration first, refer to it as holdfast_acl_%s.NAME.id."
 	e, ok := errors.AsType[*api.Error](err)
 	switch {
+	case errors.Is(err, env.ErrNotAttempted):
+		next = "Apply again when the cluster responds."
 	case !ok:
 	case e.Status == http.StatusUnauthorized:
 		next = `Enable ACLs: settings = { "acl.enabled" = "true" } of the holdfast_cluster, or holdfast acl enable.`

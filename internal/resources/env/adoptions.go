@@ -5,6 +5,7 @@ package env
 
 import (
 	"context"
+	"errors"
 	"sync"
 	"sync/atomic"
 
@@ -20,7 +21,7 @@ type Object = ownership.Object
 type Adoptions struct {
 	objects  sync.Map
 	clusters sync.Map // by ID
-	locks    sync.Map // a channel for each cluster and kind of object, which has an element while it is locked
+	locks    sync.Map // a queue for each cluster and kind of object
 	ids      sync.Map // a function that returns the result of Resolve, by route
 	plans    ownership.Ledger
 	warned   atomic.Bool // the plan has warned that it may adopt objects
@@ -40,18 +41,36 @@ func (a *Adoptions) Has(o Object) bool {
 	return ok
 }
 
+// ErrNotAttempted is returned by Exclusively instead of calling its function.
+var ErrNotAttempted = errors.New("no request was sent, because the one before it to the same cluster timed out")
+
+// queue orders the calls of Exclusively.
+type queue struct {
+	lock     chan struct{} // has an element while a call runs
+	timeouts atomic.Uint64 // how many calls have timed out
+}
+
 // Exclusively calls fn while no other call for that kind of object in that cluster runs. It is for objects without a
-// check-and-set, which could otherwise be deleted while they are being adopted.
+// check-and-set, which could otherwise be deleted while they are being adopted. If fn times out, the calls that are waiting
+// fail with ErrNotAttempted, so that their timeouts do not add up.
 func (a *Adoptions) Exclusively(ctx context.Context, clusterID, kind string, fn func() error) error {
-	stored, _ := a.locks.LoadOrStore(Object{ClusterID: clusterID, Kind: kind}, make(chan struct{}, 1))
-	lock, _ := stored.(chan struct{})
+	stored, _ := a.locks.LoadOrStore(Object{ClusterID: clusterID, Kind: kind}, &queue{lock: make(chan struct{}, 1)})
+	q, _ := stored.(*queue)
+	before := q.timeouts.Load()
 	select {
-	case lock <- struct{}{}:
+	case q.lock <- struct{}{}:
 	case <-ctx.Done():
 		return ctx.Err()
 	}
-	defer func() { <-lock }()
-	return fn()
+	defer func() { <-q.lock }()
+	if q.timeouts.Load() != before {
+		return ErrNotAttempted
+	}
+	err := fn()
+	if errors.Is(err, context.DeadlineExceeded) {
+		q.timeouts.Add(1)
+	}
+	return err
 }
 
 // MarkStateLost records that this apply has adopted a cluster.
