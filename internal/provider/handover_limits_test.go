@@ -84,12 +84,16 @@ func TestHandOverWithUnknowns(t *testing.T) {
 			old := h.created(d)
 			old.config = old.null()
 			for _, next := range []declaration{d.unknown("endpoints"), d.with("endpoints", unusable)} {
-				if said := h.said(old, h.declare(next)); !strings.Contains(said, "cannot move") {
-					t.Errorf("the move to %v is not refused: %s", next, said)
+				if said := h.said(old, h.declare(next)); !strings.Contains(said, "cannot move") || !strings.Contains(said, "-target") {
+					t.Errorf("the move to %v is not refused with a remedy: %s", next, said)
 				}
 			}
-			if said := h.said(old, h.declare(inNewCluster(d))); said != "" {
-				t.Errorf("the move to a new cluster says: %s", said)
+			process := h.start()
+			h.accept(h.plan(process, old).Diagnostics)
+			ds := h.plan(process, h.declare(inNewCluster(d))).Diagnostics
+			h.accept(ds)
+			if !strings.Contains(show(ds), "may move between") {
+				t.Errorf("the move to an unknown cluster_id does not warn: %s", show(ds))
 			}
 		}
 	})
@@ -188,6 +192,36 @@ func TestHandOverBesideChanges(t *testing.T) {
 			h.requireObjects("token [] []")
 		})
 	}
+
+	// The state has no record, as that of 0.5.0, and the plan repeats a value, as with ignore_changes. It fails if Update declares that key.
+	t.Run("an update declares only what it changes", func(t *testing.T) {
+		h := h.in(t)
+		refresh := func(c change) change {
+			resp, err := h.start().ReadResource(t.Context(), &tfprotov6.ReadResourceRequest{TypeName: c.kind, CurrentState: h.encode(c.state), Private: c.private})
+			h.must(err)
+			h.accept(resp.Diagnostics)
+			c.private = resp.Private
+			c.state, err = resp.NewState.Unmarshal(c.config.Type())
+			h.must(err)
+			return c
+		}
+		update := func(c change, a string) change {
+			c.config = h.declare(declaredPrefix("p/", map[string]string{"a": a, "b": "1"})).config
+			process := h.start()
+			return h.execute(process, c, h.plan(process, c))
+		}
+		c := h.created(declaredPrefix("p/", map[string]string{"a": "1", "b": "1"}))
+		c.private = nil
+		c = update(refresh(c), "2")
+		h.must(h.admin.Put(t.Context(), h.space+"/p/a", []byte("drift"), api.Write{}))
+		h.must(h.admin.Put(t.Context(), h.space+"/p/b", []byte(secretMarker), api.Write{}))
+		c = refresh(c)
+		if state := c.state.String(); strings.Contains(state, secretMarker) || !strings.Contains(state, `"drift"`) {
+			t.Errorf("the state is %s", state)
+		}
+		update(c, "2")
+		h.requireObjects("key "+h.space+"/p/a = 2", "key "+h.space+"/p/b = 1")
+	})
 
 	// It fails if a creation does not record the declared keys, or a refresh takes every key of the state for declared.
 	t.Run("a prefix shows a change only with its record", func(t *testing.T) {

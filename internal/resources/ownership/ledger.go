@@ -78,6 +78,7 @@ type Reason int
 // The reasons, from the mildest to the most basic one.
 const (
 	None       Reason = iota
+	Doubtful          // one drops it, and the other claims its name in a cluster that only counts as new
 	SharedIdle        // two resources own the object, and neither changes
 	Obstructed        // one drops it, and the other cannot take it over
 	Kept              // one drops it, and the other relies on its existence
@@ -92,6 +93,8 @@ type Conflict struct {
 	Within string
 	// Obstacle is that of the Intent if the reason is Obstructed.
 	Obstacle string
+	// Unresolved means that the reason is Obstructed although the two resources may be in different clusters.
+	Unresolved bool
 }
 
 // Ledger holds the intents of one plan. The zero value is empty. It is safe for concurrent use.
@@ -147,15 +150,15 @@ func (l *Ledger) Enter(owner string, in Intent) (worst Conflict) {
 	}
 	for _, o := range in.Drops {
 		scope := Scope{Object: o}
+		anywhere := scope.anywhere()
+		for _, other := range l.mu.obstructedAnywhere.overlapping(anywhere) {
+			note(other, other.intent.mayLose(anywhere.Object, in.DropsIn))
+		}
+		l.mu.droppedAnywhere.add(entry{anywhere, owner, &in})
 		for _, other := range l.mu.owned.overlapping(scope) {
 			note(other, other.intent.losing(o))
 		}
 		l.mu.dropped.add(entry{scope, owner, &in})
-		scope = scope.anywhere()
-		for _, other := range l.mu.obstructedAnywhere.overlapping(scope) {
-			note(other, other.intent.mayLose(scope.Object, in.DropsIn))
-		}
-		l.mu.droppedAnywhere.add(entry{scope, owner, &in})
 	}
 	return worst
 }
@@ -188,10 +191,13 @@ func (in *Intent) losing(o Object) Conflict {
 
 // mayLose is losing for an intent with an Obstacle, and an object of the same name that may be in the same cluster.
 func (in *Intent) mayLose(o Object, droppedIn Certainty) Conflict {
-	if !in.OwnsIn.MayBe(droppedIn) {
-		return Conflict{}
+	switch {
+	case in.OwnsIn.MayBe(droppedIn):
+		return Conflict{Reason: Obstructed, Object: o, Obstacle: in.Obstacle, Unresolved: true}
+	case in.OwnsIn == Absent && droppedIn != Absent: // the cluster_id of an existing cluster can be unknown too
+		return Conflict{Reason: Doubtful, Object: o}
 	}
-	return Conflict{Reason: Obstructed, Object: o, Obstacle: in.Obstacle}
+	return Conflict{}
 }
 
 type entry struct {

@@ -6,6 +6,7 @@ package ownership
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"testing"
 )
 
@@ -44,7 +45,11 @@ func TestConflicts(t *testing.T) {
 		"to an unknown cluster":    {dropper, elsewhere("", Unresolved), Obstructed},
 		"from a silent cluster":    {unresolvedDropper, obstructed, Obstructed},
 		"beside a silent cluster":  {unresolvedDropper, idle, None},
-		"to a new cluster":         {unresolvedDropper, elsewhere("", Absent), None},
+		"to a new cluster":         {unresolvedDropper, elsewhere("", Absent), Doubtful},
+		"to an unknown cluster_id": {dropper, elsewhere("route", Absent), Doubtful},
+		"from a lost cluster":      {Intent{Drops: dropper.Drops, DropsIn: Absent}, elsewhere("", Absent), None},
+		"beside a new cluster":     {Intent{Drops: []Object{key("b")}}, elsewhere("", Absent), None},
+		"within a silent cluster":  {unresolvedDropper, elsewhere("route", Unresolved), Obstructed},
 		"to another cluster":       {dropper, elsewhere("d", Identified), None},
 		"two unknown clusters":     {elsewhere("", Unresolved), elsewhere("", Unresolved), None},
 		"two destructions":         {dropper, dropper, None},
@@ -59,6 +64,20 @@ func TestConflicts(t *testing.T) {
 		}
 		if c := alone.Enter("a", tc.b); c.Reason != None {
 			t.Errorf("%s: a resource conflicts with itself: %+v", name, c)
+		}
+	}
+}
+
+// A refusal advises -target only if the plan cannot tell the clusters apart.
+func TestRemedyOfUnresolvedCluster(t *testing.T) {
+	for clusterID, certainty := range map[string]Certainty{"c": Identified, "": Unresolved} {
+		var l Ledger
+		l.Enter("blue", Intent{Drops: []Object{key("k")}})
+		wanted := Scope{Object: Object{ClusterID: clusterID, Kind: "key", Name: "k"}}
+		c := l.Enter("green", Intent{Owns: []Scope{wanted}, OwnsIn: certainty, Obstacle: "it is unknown"})
+		next := c.Problem().Next
+		if c.Reason != Obstructed || strings.Contains(next, "-target") != (certainty == Unresolved) {
+			t.Errorf("%+v: %s", c, next)
 		}
 	}
 }
