@@ -231,11 +231,17 @@ testclients: deps-tests terraform $(BIN)/testreport ## test with Consul clients:
 	@cd test/clients && TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) $(ISOLATED) -timeout 10m ./... | $(REPORT)
 
 .PHONY: testconsul
-testconsul: build $(BIN)/testreport ## test beside Consul, and with Nomad, HAProxy and unbound; needs terraform on PATH (CONSUL_ARGS="-run Nomad")
+testconsul: build $(BIN)/testreport ## test beside Consul, and with Nomad, HAProxy and unbound; needs terraform on PATH (CONSUL_ARGS="-run Nomad"; as root, CELL=rpc-strict,acl-deny of the security matrix)
+ifeq ($(CELL),)
 	@scripts/deps.sh resolvers
 	@scripts/deps.sh docs
 	@$(call on_path,FIND_CONSUL FIND_CONSUL_PROVIDER FIND_NOMAD) \
 	  HOLDFAST_TEST_CONSUL=1 $(TEST) -count=1 -timeout 40m $(CONSUL_ARGS) ./test/consul | $(REPORT)
+endif
+ifeq ($(CONSUL_ARGS),)
+	@$(call on_path,FIND_CONSUL) HOLDFAST_TEST_CONSUL=1 HOLDFAST_FAULT_LOGS=$(BIN) \
+	  $(TEST) -count=1 -timeout $(if $(filter all,$(CELL)),0,40m) ./test/security -side-by-side $(JOBS) -cell '$(CELL)' | $(REPORT)
+endif
 
 .PHONY: testoperations
 testoperations: export HOLDFAST_RELEASED_BINARY = $(LATEST_RELEASE)

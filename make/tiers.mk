@@ -41,7 +41,7 @@ endif
 # The short tier leaves out most of test/, and the packages whose tests need the emulator, an SSH server or many host agents.
 # bench and clients are separate modules.
 TEST_DIRS  := $(filter-out ./test/bench/ ./test/clients/ ./test/internal/,$(wildcard ./test/*/ ./test/internal/*/))
-SHORT_DIRS := ./test/cluster/ $(SIM)/ ./test/docs/ ./test/figures/ ./test/operations/ ./test/sample/ \
+SHORT_DIRS := ./test/cluster/ $(SIM)/ ./test/docs/ ./test/figures/ ./test/operations/ ./test/sample/ ./test/security/ \
   $(patsubst %,./test/internal/%/,baddisk judge mutations schedule simdisk workload)
 TEST_TOOLS := $(addsuffix ...,$(filter-out $(SHORT_DIRS),$(TEST_DIRS)))
 FULL_ONLY  := $(TEST_TOOLS) $(GCE) ./internal/cluster/platform/sshhost ./internal/cluster/platform/local ./hostagent/agent
