@@ -54,6 +54,7 @@ func TestGenerated(t *testing.T) {
 		{"consul-api.md", "endpoints", consulEndpoints},
 		{"consul-profile.md", "traits", traits},
 		{"consul-profile.md", "deviations", deviations},
+		{"consul-profile.md", "weaknesses", weaknesses},
 		example("drift", "examples/drift-check/health.tf"),
 		example("gce", "examples/modules/gce/examples/application/main.tf"),
 		example("gce", "examples/modules/gce/examples/application/app.tf"),
@@ -153,6 +154,15 @@ func traits(*testing.T) string {
 	b.WriteString("| subject | as `holdfast` | as `consul` |\n|---|---|---|\n")
 	for _, row := range profile.Table {
 		fmt.Fprintf(&b, "| %s | %s | %s |\n", row.Subject, row.Holdfast, row.Consul)
+	}
+	return b.String()
+}
+
+func weaknesses(*testing.T) string {
+	var b strings.Builder
+	b.WriteString("| weakness | finding | remedy |\n|---|---|---|\n")
+	for _, row := range profile.Flaws {
+		fmt.Fprintf(&b, "| %s | `%s` | %s |\n", row.Subject, row.Finding, row.Remedy)
 	}
 	return b.String()
 }

@@ -7,6 +7,7 @@ import (
 	"cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // Config applies the defaults to f and validates the result.
@@ -61,6 +62,7 @@ func infallible(step func(*Config)) func(*Config) error {
 // newConfig returns the settings that need no validation, and the table's reasons for ignoring keys on this node.
 func (f *File) newConfig() *Config {
 	c := &Config{
+		Review:              profile.Review{Profile: f.Profile()},
 		Datacenter:          f.Datacenter,
 		LogConfigFile:       f.LogConfigFile,
 		Definitions:         f.Definitions,
@@ -131,7 +133,7 @@ func (f *File) serverIdentity(c *Config) error {
 		c.DerivedID = true
 	}
 	c.NodeID = cmp.Or(f.NodeID, NodeID(c.Cluster.ID, c.Node))
-	if f.secured() || f.mayExpose("bind_addr") {
+	if f.secured() || f.mayExpose() {
 		return f.withConfigKeys(c.ValidateSecured())
 	}
 	return f.withConfigKeys(c.Validate())

@@ -54,7 +54,7 @@ func (f *File) clientSpec(c *Config) error {
 	if err := nodename.Check(name); err != nil {
 		return refuse("node_name", name, err.Error(), nodename.Rule)
 	}
-	if !f.secured() && !f.mayExpose("bind_addr") && !loopback(c.BindAddress) {
+	if !f.secured() && !f.mayExpose() && !loopback(c.BindAddress) {
 		return refusePlaintext("bind_addr", c.BindAddress, "not a loopback address, and TLS is not enabled", publicBind)
 	}
 	c.NodeID = cmp.Or(f.NodeID, c.defaultNodeID())

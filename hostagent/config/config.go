@@ -32,6 +32,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // Config is the complete, validated configuration of an engine.
@@ -61,6 +62,8 @@ type Config struct {
 	WAN *WAN `json:",omitempty"`
 	// Unfederated has what prevents that, and the result of Source.Unfederated if the caller adds it.
 	Unfederated []Unfederated `json:",omitempty"`
+	// Review has the weaknesses that the profile admits.
+	Review profile.Review `json:",omitzero"`
 	// Exposed lists the listeners that only Input.AcceptExposure permits.
 	Exposed []Exposure `json:",omitempty"`
 	// Misspelled are unknown keys in or near the blocks that protect data or restrict access. Earlier releases ignored

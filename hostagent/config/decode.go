@@ -16,6 +16,7 @@ import (
 	"github.com/go-viper/mapstructure/v2"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile/hcltext"
 )
@@ -140,7 +141,9 @@ func (d *decoder) rename(tree map[string]any, former string, r *row) {
 		tree[r.name] = value
 	case r.merge == appends && formerIsList && currentIsList:
 		tree[r.name] = slices.Concat(first, second)
-	case len(path) > 1: // Consul prefers the name in its tls block, so the error points to the other one
+	case len(path) > 1 && d.file.Profile() == profile.Consul: // Consul prefers the name in its tls block
+		tree[r.name] = value
+	case len(path) > 1: // the error points to the name that Consul would ignore
 		d.refuse(r.name, conflict)
 	default:
 		d.refuse(former, conflict)

@@ -21,7 +21,7 @@ import (
 var scenarios = map[string]func(*lab){
 	"server": observeServer, "DNS": observeDNS, "client": observeClient, "storage": observeStorage, "backups": observeBackups,
 	"limits": observeLimits, "no leader": observeWithoutLeader, "plaintext": observePlaintext, "security": observeSecurity,
-	"views": observeViews, "Consul": observeConsul, "outputs": observeOutputs, "WAN": observeWAN,
+	"views": observeViews, "Consul": observeConsul, "outputs": observeOutputs, "WAN": observeWAN, "weaknesses": observeWeaknesses,
 }
 
 // observedElsewhere lists the keys whose effect takes minutes or hours, by the test file that observes them in

@@ -7,6 +7,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // A check decides whether the engine does what a key of File.OtherSecurityKeys requires. The table assigns them to keys.
@@ -29,6 +31,8 @@ func (d demand) off() bool {
 type finding struct {
 	// why the key cannot be enforced, and the remedy.
 	why, next string
+	// idle means that Consul does not restrict anything for the key either.
+	idle bool
 	// ignored is why the key has no effect.
 	ignored    string
 	misspelled bool
@@ -37,7 +41,11 @@ type finding struct {
 // enforce records in c the finding about a key of File.OtherSecurityKeys.
 func (f *File) enforce(c *Config, key string) {
 	found := checkOf(key)(demand{f, c, key, f.OtherSecurityKeys[key]})
-	if found.why != "" {
+	switch {
+	case found.why == "":
+	case found.idle:
+		c.idle(key, found.why, found.next)
+	default:
 		c.unenforced(key, found.why, found.next)
 	}
 	if found.ignored != "" {
@@ -81,10 +89,21 @@ func offOrTLS(why, next string) check {
 	return func(d demand) finding { return unless(d.off() || d.c.TLS != nil, why, next) }
 }
 
-var (
-	verified   = offOrTLS(noCertificates, addCertificates) // nodes with certificates always verify each other
-	autoConfig = never(noAutoConfig, "Remove the auto_config block, and use auto_encrypt")
-)
+// idleInConsul returns c for a key that restricts nothing in Consul.
+func idleInConsul(c check) check {
+	return func(d demand) finding {
+		found := c(d)
+		found.idle = true
+		return found
+	}
+}
+
+var autoConfig = idleInConsul(never(noAutoConfig, "Remove the auto_config block, and use auto_encrypt"))
+
+// verified is for the verify_ keys. A key that requires nothing of the server port, such as one that another overrides, is satisfied.
+func verified(d demand) finding {
+	return unless(d.off() || d.c.TLS != nil || d.f.doesWithoutTLS(), noCertificates, addCertificates)
+}
 
 // satisfied is for a key that has no value that would make Consul stricter than the engine is.
 func satisfied(demand) finding { return finding{} }
@@ -104,12 +123,19 @@ func boolean(d demand) finding {
 func fileInUse(d demand) finding {
 	own := strings.HasPrefix(d.key, tlsHTTPS) || strings.HasPrefix(d.key, tlsRPC)
 	used := own && (d.c.TLS != nil || d.f.httpsOnly())
-	return unless(d.value == "" || used, "the certificates are incomplete", "Set cert_file and key_file and, to verify clients, ca_file")
+	found := unless(d.value == "" || used, incompleteFiles, "Set cert_file and key_file and, to verify clients, ca_file")
+	found.idle = own
+	return found
 }
 
-func noCADirectory(d demand) finding {
-	return unless(d.value == "", "directories of CA certificates are not supported",
-		"Concatenate the certificates into ca_file, and remove ca_path")
+func caDirectory(d demand) finding {
+	if d.f.Profile() != profile.Consul {
+		return unless(d.value == "", "directories of CA certificates are not supported", "Concatenate the certificates into ca_file, and remove ca_path")
+	}
+	if d.f.nodeFiles().CA != d.value && d.f.filesOf(tlsHTTPS).CA != d.value {
+		return finding{ignored: "another key for CAs takes precedence"}
+	}
+	return finding{}
 }
 
 // tokenCacheTime is how long a client node uses a token without consulting a server.

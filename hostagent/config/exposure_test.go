@@ -5,13 +5,14 @@ package config
 
 import (
 	"errors"
+	"reflect"
+	"slices"
 	"strings"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/hostaddr"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 const ownFiles = ` ca_file = "/ca" cert_file = "/crt" key_file = "/key" `
@@ -36,15 +37,15 @@ func TestExposure(t *testing.T) {
 			{text: bind + denyByDefault, exposed: "the server port at 10.0.0.1"},
 			{text: `client_addr = "0.0.0.0"` + denyByDefault, exposed: "HTTP at 0.0.0.0, DNS at 0.0.0.0"},
 			{text: bind + `certs_dir = "/c" addresses { http = "0.0.0.0" }` + denyByDefault, exposed: "HTTP at 0.0.0.0"},
-			{text: bind + ownFiles + `client_addr = "0.0.0.0" acl { enabled = false }`, exposed: "HTTP at 0.0.0.0, DNS at 0.0.0.0"},
 			{text: bind + ownFiles + `client_addr = "0.0.0.0" acl { enabled = true default_policy = "allow" }`, exposed: "HTTP at 0.0.0.0, DNS at 0.0.0.0"},
 			{text: bind + `allow_plaintext = true` + denyByDefault},
 			{text: bind + `allow_plaintext = false`, refused: "bind_addr"},
 			{text: bind + `verify_incoming = true`, refused: "verify_incoming"},
 			{text: bind + `verify_outgoing = true`, refused: "verify_outgoing"},
 			{text: bind + `serf_lan_allowed_cidrs = ["10.0.0.0/8"]`, refused: "serf_lan_allowed_cidrs"},
-			{text: bind + `enable_script_checks = true` + denyByDefault, refused: "acl"},
-			{text: bind + `certs_dir = "/c" client_addr = "0.0.0.0"`, refused: "client_addr"},
+			{text: bind + `enable_script_checks = true` + denyByDefault, exposed: "the server port at 10.0.0.1"},
+			{text: bind + ownFiles + `client_addr = "0.0.0.0"` + denyByDefault, exposed: "HTTP at 0.0.0.0, DNS at 0.0.0.0"},
+			{text: bind + `certs_dir = "/c" client_addr = "0.0.0.0" allow_plaintext = false`, refused: "client_addr"},
 		} {
 			c, err := acceptingFile(t, role, tc.text).Config()
 			if err != nil || tc.refused != "" {
@@ -79,33 +80,59 @@ func TestServerPortFollowsUnrestrictedHTTP(t *testing.T) {
 	}
 }
 
-// A node with TLS whose cluster may deny by default is refused or configured exactly as it is without AcceptExposure.
-func TestSecuredNodeIsNoLessStrict(t *testing.T) {
-	const (
-		joins  = `bind_addr = "10.0.0.1" retry_join = ["10.0.0.2"] `
-		server = joins + `verify_incoming = true server = true bootstrap_expect = 3 `
-		client = joins + `verify_incoming = true server = false `
-	)
-	for _, node := range []string{
-		server + `certs_dir = "/c"`, server + ownFiles, client + `certs_dir = "/c"`, client + ownFiles,
-		joins + `ca_file = "/ca" auto_encrypt { tls = true }`,
-		`bind_addr = "127.0.0.1" ports { https = 8501 } tls { https { cert_file = "/crt" key_file = "/key" } }`,
-	} {
-		for _, acl := range []string{denyByDefault, `acl { enabled = true }`, ``} {
-			for _, more := range []string{
-				``, `ports { https = 8501 }`, `client_addr = "0.0.0.0"`, `client_addr = "10.0.0.1" ports { http = -1 }`,
-				`client_addr = "0.0.0.0" ports { http = -1 dns = -1 https = 8501 }`, `ca_path = "/cas"`,
-			} {
-				texts := []string{node, acl, more}
-				want, refusal := configOf(ConsulDefaults, texts...)
-				got, err := acceptingFile(t, texts...).Config()
-				if (err == nil) != (refusal == nil) {
-					t.Fatalf("%q: error %v, want %v", texts, err, refusal)
-				}
-				if diff := cmp.Diff(want, got); diff != "" {
-					t.Errorf("%q: %s", texts, diff)
+func flawsOf(c *Config) (all []profile.Flaw) {
+	for _, w := range c.Review.Admitted {
+		all = append(all, w.Flaw)
+	}
+	return all
+}
+
+// Whatever only the profile consul starts is reported, and that profile changes no restriction of the API.
+func TestWhatOnlyTheProfileStartsIsReported(t *testing.T) {
+	for _, node := range []string{`server = true bootstrap = true`, `server = false`} {
+		for _, files := range []string{``, ownFiles, `certs_dir = "/c"`, `cert_file = "/crt"`, `tls { internal_rpc { cert_file = "/crt" key_file = "/key" } }`} {
+			for _, acl := range []string{``, denyByDefault, `acl { default_policy = "deny" }`, `audit { enabled = true }`} {
+				for _, more := range []string{``, `client_addr = "0.0.0.0"`, `verify_outgoing = true`, `verify_incoming = true ports { https = 8501 }`} {
+					texts := []string{`bind_addr = "10.0.0.1" http_hosts = ["proxy"]`, node, files, acl, more}
+					strict, refusal := configOf(ConsulDefaults, texts...)
+					got, err := acceptingFile(t, texts...).Config()
+					switch {
+					case refusal == nil && (err != nil || len(strict.Review.Admitted) > 0 || !reflect.DeepEqual(strict.Access, got.Access)):
+						t.Errorf("%q: the profiles differ (%v)", texts, err)
+					case refusal == nil:
+					case err == nil && len(got.Review.Admitted) == 0:
+						t.Errorf("%q starts silently, in spite of: %v", texts, refusal)
+					case err == nil && strings.HasPrefix(more, "verify_") && got.TLS == nil:
+						t.Errorf("%q starts without TLS", texts)
+					case err != nil && !strings.HasPrefix(more, "verify_"):
+						t.Errorf("%q requires nothing, but: %v", texts, err)
+					}
 				}
 			}
+		}
+	}
+}
+
+func TestHostHeader(t *testing.T) {
+	for _, tc := range []struct {
+		text, hosts        string
+		upgraded, reported bool
+	}{
+		{text: ``, hosts: "*", reported: true},
+		{text: denyByDefault, hosts: "*"},
+		{text: denyByDefault + `acl { tokens { default = "t" } }`, hosts: "*", reported: true},
+		{text: `http_hosts = ["proxy"]`, hosts: "proxy"},
+		{text: `ports { http = -1 }`},
+		{upgraded: true},
+	} {
+		f := acceptingFile(t, tc.text)
+		f.Upgraded = tc.upgraded
+		c, err := f.Config()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if strings.Join(c.HTTPHosts, " ") != tc.hosts || slices.Contains(flawsOf(c), profile.AnyHost) != tc.reported {
+			t.Errorf("%+v: the hosts are %q, and the weaknesses %v", tc, c.HTTPHosts, c.Review.Admitted)
 		}
 	}
 }

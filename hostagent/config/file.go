@@ -36,6 +36,8 @@ type File struct {
 	DNSConfig agentapi.DNSConfig `json:"dns_config,omitzero"`
 	// AcceptExposure is that of the Input.
 	AcceptExposure bool `json:"-"`
+	// Upgraded means that the node has run under 0.5.0 or earlier. It keeps the guards that it had there.
+	Upgraded bool `json:"-"`
 	// AllowPlaintext allows listeners without TLS on addresses other than loopback.
 	AllowPlaintext *bool       `json:"allow_plaintext,omitempty"`
 	UnixSockets    UnixSockets `json:"unix_sockets,omitzero"`

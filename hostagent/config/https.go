@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // HTTPSOptions configure TLS on the HTTPS listeners. The zero value is TLS 1.3 with the certificates of the server port.
@@ -42,9 +44,9 @@ func (f *File) verifiesHTTPS() bool {
 
 // httpsOnly reports whether HTTPS has certificates, and the server port has none because no CA is configured for it.
 func (f *File) httpsOnly() bool {
-	files := f.filesIn(tlsHTTPS, f.defaultFiles())
-	return f.nodeFiles().CA == "" && f.filesIn(tlsRPC, Certificates{}) == Certificates{} &&
-		files.Cert != "" && files.Key != "" && (files.CA != "" || !f.verifiesHTTPS())
+	files := f.filesOf(tlsHTTPS)
+	plainPort := f.nodeFiles().CA == "" && f.filesIn(tlsRPC, Certificates{}) == Certificates{} || f.doesWithoutTLS()
+	return plainPort && files.hasPair() && (files.CA != "" || !f.verifiesHTTPS())
 }
 
 // https fills in the HTTPS listeners of a node with certificates. c.TLS is nil if only HTTPS has them.
@@ -58,6 +60,9 @@ func (f *File) https(c *Config) error {
 			c.ignore(disabled+", and the server port also needs ca_file", "cert_file", "key_file")
 		}
 		return nil
+	case f.isAnonymous() && !f.filesOf(tlsHTTPS).hasPair():
+		c.ignore("the node has no certificate", "ports.https", "addresses.https", "verify_incoming_https", tlsHTTPS+"ca_file")
+		return nil
 	case port > 65535:
 		return refuse("ports.https", strconv.Itoa(port), "not a port", "Use a number from 1 to 65535, or -1 to disable it; Consul's is 8501.")
 	case port == c.Ports.Server:
@@ -65,8 +70,13 @@ func (f *File) https(c *Config) error {
 	}
 	l := f.clientHosts(c, "addresses.https", f.Addresses.HTTPS)
 	if host := l.public(); host != "" && !f.verifiesHTTPS() && !f.denies() {
-		c.Warnings = append(c.Warnings, fmt.Sprintf(
-			"verify_incoming is false: any client that can reach %s has full read and write access", net.JoinHostPort(host, strconv.Itoa(port))))
+		w := profile.Weakness{
+			Flaw: profile.OpenHTTPS, What: "verify_incoming is false",
+			Why:  fmt.Sprintf("any client that can reach %s has full read and write access", net.JoinHostPort(host, strconv.Itoa(port))),
+			Next: "Set verify_incoming = true, or enable ACLs that deny by default",
+		}
+		c.Review.Admit(w) // every profile starts with it
+		c.Warnings = append(c.Warnings, w.String())
 	}
 	first, more, err := l.addresses(port)
 	if c.TLS != nil {
@@ -86,7 +96,7 @@ func (f *File) ownHTTPSFiles(c *Config) Certificates {
 	if f.enrolls() {
 		base.Cert, base.Key = "", ""
 	}
-	files := f.filesIn(tlsHTTPS, Certificates{cmp.Or(base.CA, node.CA), cmp.Or(base.Cert, node.Cert), cmp.Or(base.Key, node.Key)})
+	files := f.filesIn(tlsHTTPS, Certificates{cmp.Or(base.CA, f.caPath(tlsHTTPS), node.CA), cmp.Or(base.Cert, node.Cert), cmp.Or(base.Key, node.Key)})
 	if !f.verifiesHTTPS() {
 		c.ignore("HTTPS clients need no certificate", tlsHTTPS+"ca_file")
 		files.CA, node.CA = "", ""

@@ -142,6 +142,10 @@ func (f *File) listeners(c *Config) error {
 		c.Warnings = append(c.Warnings, "ports.https and addresses.https have no effect without certificates: set certs_dir")
 		c.ignore(noCertificates, "ports.https", "addresses.https")
 	}
+	if c.TLS == nil && !f.httpsOnly() && f.nodeFiles() != (Certificates{}) {
+		c.idle("tls", incompleteFiles, "Set ca_file, cert_file and key_file")
+		c.ignore(incompleteFiles, "ca_file", "ca_path", "cert_file", "key_file")
+	}
 	for _, set := range []func(*Config) error{f.serverPort, f.http, f.dns, f.unixSockets} {
 		if err := set(c); err != nil {
 			return err
@@ -185,8 +189,9 @@ func (f *File) http(c *Config) (err error) {
 	host := l.public()
 	switch {
 	case host == "":
+		f.acceptAnyHost(c)
 		return nil
-	case !f.mayExpose(l.key):
+	case !f.mayExpose():
 		return refusePlaintext(l.key, host, "not a loopback address, and plain HTTP is not encrypted",
 			"Use an address in 127.0.0.0/8; or serve HTTPS, with certificates and ports.http = -1; or "+optIn)
 	case len(c.HTTPHosts) == 0:
@@ -218,7 +223,7 @@ func (f *File) dns(c *Config) (err error) {
 		if len(f.Recursors) > 0 {
 			c.Warnings = append(c.Warnings, "allow_plaintext: DNS at "+host+" forwards queries to recursors for anyone who can reach it")
 		}
-	case f.mayExpose(l.key):
+	case f.mayExpose():
 		risk := "anyone who can reach it can look up nodes and services"
 		if len(f.Recursors) > 0 {
 			risk += ", and query the recursors"

@@ -56,7 +56,7 @@ type places struct {
 type Input struct {
 	Defaults    Defaults
 	Files, Dirs []string
-	// AcceptExposure accepts the listeners without TLS that the configuration calls for, unless allow_plaintext is false.
+	// AcceptExposure accepts and reports the weaknesses that Consul starts with, such as listeners without TLS.
 	AcceptExposure bool
 	// AnyExtension reads all files of Dirs, not only *.hcl and *.json.
 	AnyExtension bool

@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // Access is how the configuration restricts the engine's clients.
@@ -49,7 +50,7 @@ func (f *File) security(c *Config) error {
 		return err
 	}
 	c.Access.EnableDebug = f.EnableDebug != nil && *f.EnableDebug
-	if c.TLS == nil && isTrue(f.VerifyIncoming) {
+	if c.TLS == nil && isTrue(f.VerifyIncoming) && !f.doesWithoutTLS() {
 		c.unenforced("verify_incoming", noCertificates, addCertificates)
 	}
 	if c.TLS == nil && !f.httpsOnly() && isTrue(f.VerifyIncomingHTTPS) {
@@ -93,6 +94,13 @@ func (c *Config) unenforced(key, why, next string) {
 	c.Unenforced = append(c.Unenforced, Unenforced{key, why, next})
 }
 
+// idle is unenforced for a key that has no effect in Consul either.
+func (c *Config) idle(key, why, next string) {
+	if !c.admit(profile.Weakness{Flaw: profile.IdleRestriction, What: "the security setting " + key + " is not enforced", Why: why, Next: next}) {
+		c.unenforced(key, why, next)
+	}
+}
+
 func (f *File) enablesACLs() bool { return f.ACL.Enabled != nil && *f.ACL.Enabled }
 
 func (f *File) denies() bool { return f.enablesACLs() && f.ACL.DefaultPolicy == "deny" }
@@ -101,7 +109,7 @@ func (f *File) acl(c *Config) {
 	a := &f.ACL
 	_, invalid := f.OtherSecurityKeys["acl.enabled"] // then that key alone is unenforced
 	if a.Enabled == nil && !invalid && (a.DefaultPolicy == "deny" || a.Tokens != ACLTokens{}) {
-		c.unenforced("acl", "it has a default policy or tokens, but does not enable ACLs", "Set acl.enabled to true or false")
+		c.idle("acl", "it has a default policy or tokens, but does not enable ACLs", "Set acl.enabled to true or false")
 		c.Access.ExpectACLs = true
 	}
 	c.Access.NoACLs = a.Enabled != nil && !*a.Enabled
@@ -109,7 +117,7 @@ func (f *File) acl(c *Config) {
 		c.ignore("acl.enabled is not true", "acl.default_policy", "acl.down_policy", "acl.tokens", "acl.enable_token_persistence", "acl.enable_key_list_policy")
 		return
 	}
-	if c.TLS == nil && !loopback(c.BindAddress) && !f.acceptsOpenServerPort() {
+	if c.TLS == nil && !loopback(c.BindAddress) && !f.Profile().Admits(profile.PlainListener) {
 		c.unenforced("acl", "the server port trusts every caller, because it has no TLS", addCertificates+"; or set bind_addr to a loopback address")
 	}
 	c.Access.ACLs, c.Access.Deny, c.Access.DenyWhenDown, c.Access.Tokens = true, a.DefaultPolicy == "deny", a.DownPolicy == "deny", a.Tokens
@@ -138,7 +146,7 @@ func (f *File) httpConfig(c *Config) {
 	}
 	for _, prefix := range f.HTTPConfig.BlockEndpoints {
 		if !strings.HasPrefix(prefix, "/") {
-			c.unenforced("http_config.block_endpoints", "an entry does not start with a slash", `Use prefixes of paths, such as "/v1/snapshot"`)
+			c.idle("http_config.block_endpoints", "an entry does not start with a slash", `Use prefixes of paths, such as "/v1/snapshot"`)
 			continue
 		}
 		c.Access.BlockedPaths = append(c.Access.BlockedPaths, prefix)
@@ -169,6 +177,7 @@ func (f *File) ignoreSecurityKeys(c *Config) {
 		case err != nil || on:
 		case strings.HasPrefix(name, "encrypt_verify_"), name == "acl_enforce_version_8":
 			c.ignore("this check cannot be disabled", key)
+		case c.TLS != nil && c.TLS.Rules.Peers != (profile.Peers{}) && name != "verify_outgoing":
 		case strings.HasPrefix(name, "verify_") && c.TLS != nil:
 			c.ignore("nodes with certificates always verify each other", key)
 		}

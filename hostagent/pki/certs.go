@@ -18,6 +18,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // PollInterval is the maximum delay before a replaced file is noticed without a signal.
@@ -73,21 +75,50 @@ func Open(paths Paths, want Identity, options Options) (*Certs, error) {
 	if err != nil {
 		return nil, err
 	}
-	c.current.Store(b)
+	c.activate(b)
 	c.mu.seen = seen
 	return c, nil
 }
 
 func (c *Certs) load() (*Bundle, error) {
+	scope := c.options.Scope
 	if c.options.HTTPSOnly {
-		return loadHTTPS(c.paths, c.options.now())
+		return scope.loadHTTPS(c.paths, c.options.now())
 	}
-	b, err := c.options.Scope.Load(c.paths, c.want, c.options.now())
-	if err == nil && c.options.Server && b.ClientNode {
-		return nil, &Refusal{File: c.paths.Cert, Field: "role", Have: "client node", Want: "that of a server",
+	b, err := scope.Load(c.paths, c.want, c.options.now())
+	if err != nil {
+		return nil, err
+	}
+	in := scope.inspect()
+	if c.options.Server && b.ClientNode {
+		refusal := &Refusal{File: c.paths.Cert, Field: "role", Have: "client node", Want: "that of a server",
 			Next: "Set server = false, or issue a server's certificate for this node."}
+		if !hasExternalIssuer(b.Leaf, b.CAs) || in.judge(profile.UnusableCertificate, refusal) != nil {
+			return nil, refusal
+		}
 	}
-	return b, err
+	b.weaknesses = slices.Concat(b.weaknesses, in.Admitted, b.peerWeaknesses(c.options.Server))
+	return b, nil
+}
+
+// unusable returns why other nodes would refuse the certificate, or nil.
+func (b *Bundle) unusable() error {
+	for _, w := range b.weaknesses {
+		if w.Flaw == profile.UnusableCertificate {
+			return errors.New(w.String())
+		}
+	}
+	return nil
+}
+
+// activate makes b the current bundle, and logs its new weaknesses.
+func (c *Certs) activate(b *Bundle) {
+	previous := c.current.Swap(b)
+	for _, w := range b.weaknesses {
+		if previous == nil || !slices.Contains(previous.weaknesses, w) {
+			c.options.Logger.Warn(w.String(), "next", w.Next)
+		}
+	}
 }
 
 // Current returns the most recently loaded certificates.
@@ -103,11 +134,14 @@ func (c *Certs) Reload() error {
 
 func (c *Certs) reloadLocked(seen stamp) error {
 	b, err := c.load()
+	if err == nil && c.Current().unusable() == nil { // a rotation may have replaced only some of the files
+		err = b.unusable()
+	}
 	if err != nil {
 		return err // seen is not updated, so the next poll retries
 	}
 	c.mu.seen, c.mu.failure = seen, ""
-	c.current.Store(b)
+	c.activate(b)
 	c.options.Logger.Info("certificates loaded", "name", b.Self.Name, "valid_until", instant(b.Leaf.NotAfter),
 		"ca_valid_until", instant(b.signer.NotAfter), "cas", len(b.CAs))
 	return nil
@@ -198,7 +232,15 @@ func (c *Certs) Server() *tls.Config {
 	return c.follow(func(b *Bundle) *tls.Config {
 		cfg := b.config(rpcProtocol)
 		cfg.ClientAuth, cfg.ClientCAs = tls.RequireAndVerifyClientCert, b.pool
-		cfg.VerifyConnection = func(s tls.ConnectionState) error { _, _, err := b.node(s); return err }
+		if b.scope.Rules.Peers.Anonymous {
+			cfg.ClientAuth, cfg.ClientCAs = tls.RequireAnyClientCert, nil // the chain is verified below
+		}
+		cfg.VerifyConnection = func(s tls.ConnectionState) error {
+			if _, _, err := b.node(s); err != nil || len(s.VerifiedChains) > 0 {
+				return err
+			}
+			return b.verifyPeer(s, b.scope.callerUsage())
+		}
 		return cfg
 	})
 }
@@ -246,7 +288,7 @@ func (b *Bundle) expect(cfg *tls.Config, node string) {
 		cfg.ServerName = Identity{Cluster: b.Self.Cluster, Role: Node, Name: node}.DNSName()
 	}
 	cfg.VerifyConnection = func(s tls.ConnectionState) error {
-		name, _, err := b.node(s)
+		name, clientNode, err := b.node(s)
 		switch {
 		case err != nil:
 			return err
@@ -255,8 +297,7 @@ func (b *Bundle) expect(cfg *tls.Config, node string) {
 		case len(s.VerifiedChains) > 0:
 			return nil
 		}
-		_, err = s.PeerCertificates[0].Verify(x509.VerifyOptions{Roots: b.pool, Intermediates: poolOf(s.PeerCertificates[1:]), KeyUsages: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth}})
-		return err
+		return b.verifyPeer(s, b.scope.listenerUsage(clientNode))
 	}
 }
 

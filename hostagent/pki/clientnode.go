@@ -136,7 +136,7 @@ func (k *Keyring) Install(der []byte, rotation string, now time.Time) error {
 		return err
 	}
 	p := Paths{CA: k.dir.CA(), Cert: "the signed certificate", Key: k.dir.requestKey()}
-	if _, err := loadOwn(p, secretFile, Trust{CAs: cas, Cluster: rec.Cluster}, cert, Identity{Role: Node, Name: rec.Node}, now); err != nil {
+	if _, err := new(inspection).loadOwn(p, secretFile, Trust{CAs: cas, Cluster: rec.Cluster}, cert, Identity{Role: Node, Name: rec.Node}, now); err != nil {
 		return err
 	}
 	rec.NextLeaf = &nextLeaf{Cert: EncodeCerts(cert), Rotation: rotation}

@@ -44,7 +44,8 @@
 // # Guarantees
 //
 // A file is refused if it is unusable, if other users could replace it, or if they could read a key in it. A Refusal
-// names the file, the field, the actual and required values, and the remedy. Generated keys are ECDSA P-256.
+// names the file, the field, the actual and required values, and the remedy. With Scope.Rules, what Consul starts with is
+// reported by Certs.Weaknesses instead. Generated keys are ECDSA P-256.
 // Connections use TLS 1.3, or for HTTPS optionally 1.2, without session resumption, so every new connection is verified against the current
 // certificates. Open connections are not affected when certificates change.
 //

@@ -11,6 +11,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // Scope selects the DNS names that assign roles in certificates of an external CA, as in Consul:
@@ -20,7 +22,11 @@ import (
 //
 // An additional name <node>.server.… or <node>.client.… restricts the certificate to that node. Any other certificate of
 // the CA is an API client's. The defaults are dc1 and consul.
-type Scope struct{ Datacenter, Domain string }
+type Scope struct {
+	Datacenter, Domain string
+	// Rules relax that, and the checks of the files.
+	Rules profile.TLSRules
+}
 
 func (s Scope) name(role string) string {
 	return strings.ToLower(role + "." + cmp.Or(s.Datacenter, "dc1") + "." + cmp.Or(strings.Trim(s.Domain, "."), "consul"))
@@ -29,6 +35,9 @@ func (s Scope) name(role string) string {
 // Identify returns the holder of a certificate from one of cas. Its Cluster is empty if that CA is external. It does not verify
 // the chain.
 func (s Scope) Identify(leaf *x509.Certificate, cas []*x509.Certificate) (id Identity, clientNode bool, err error) {
+	if s.admitsAnonymous(leaf) {
+		return Identity{Role: Node}, true, nil
+	}
 	if hasExternalIssuer(leaf, cas) {
 		id, clientNode = s.identify(leaf)
 		return id, clientNode, nil
@@ -37,8 +46,8 @@ func (s Scope) Identify(leaf *x509.Certificate, cas []*x509.Certificate) (id Ide
 	return id, IsClientNode(leaf), err
 }
 
-// identify returns the role and node name in a certificate of an external CA. Wildcards grant no role.
-func (s Scope) identify(cert *x509.Certificate) (id Identity, clientNode bool) {
+// named returns the role and node name in a certificate of an external CA. Wildcards grant no role.
+func (s Scope) named(cert *x509.Certificate) (id Identity, clientNode bool) {
 	for _, role := range []string{"server", "client"} {
 		grants := func(name string) bool { return strings.EqualFold(name, s.name(role)) }
 		if !slices.ContainsFunc(cert.DNSNames, grants) {
@@ -66,17 +75,26 @@ type Trust struct {
 
 // LoadTrust is like LoadCAs, but also accepts external CAs.
 func LoadTrust(path, cluster string, now time.Time) (Trust, error) {
-	all, err := ReadCerts(path)
+	return Scope{}.LoadTrust(path, cluster, now)
+}
+
+// LoadTrust is like the function LoadTrust, but follows s.Rules. Only Open reports the weaknesses.
+func (s Scope) LoadTrust(path, cluster string, now time.Time) (Trust, error) {
+	return s.inspect().loadTrust(path, cluster, now)
+}
+
+func (in *inspection) loadTrust(path, cluster string, now time.Time) (Trust, error) {
+	all, err := in.readCAs(path)
 	if err != nil {
 		return Trust{}, err
 	}
-	return checkTrust(path, all, cluster, now)
+	return in.checkTrust(path, all, cluster, now)
 }
 
-func checkTrust(path string, all []*x509.Certificate, cluster string, now time.Time) (t Trust, err error) {
+func (in *inspection) checkTrust(path string, all []*x509.Certificate, cluster string, now time.Time) (t Trust, err error) {
 	var invalid error
 	for _, c := range all {
-		if !c.IsCA {
+		if !c.IsCA && in.Profile != profile.Consul { // there it is trusted itself, but cannot sign
 			return t, &Refusal{File: path, Field: "a certificate", Have: c.Subject.String(), Want: "a CA", Next: "Remove it from the CA file."}
 		}
 		if id, own := authorityOf(c); own {
@@ -91,7 +109,10 @@ func checkTrust(path string, all []*x509.Certificate, cluster string, now time.T
 		t.CAs = append(t.CAs, c)
 	}
 	if len(t.CAs) == 0 {
-		return t, invalid
+		if err := in.judge(profile.UnusableCertificate, invalid); err != nil {
+			return t, err
+		}
+		t.CAs = all // they verify nothing while they are invalid
 	}
 	return t, nil
 }
@@ -132,34 +153,53 @@ func (s Scope) Load(p Paths, want Identity, now time.Time) (*Bundle, error) {
 }
 
 func (s Scope) load(p Paths, keyKind fileKind, want Identity, now time.Time) (*Bundle, error) {
-	if err := p.checkDirs(); err != nil {
-		return nil, err
-	}
-	trust, err := LoadTrust(p.CA, want.Cluster, now)
+	in := s.inspect()
+	b, err := s.loadWith(in, p, keyKind, want, now)
 	if err != nil {
 		return nil, err
 	}
-	chain, err := ReadCerts(p.Cert)
+	b.weaknesses = in.Admitted
+	return b, nil
+}
+
+func (s Scope) loadWith(in *inspection, p Paths, keyKind fileKind, want Identity, now time.Time) (*Bundle, error) {
+	if err := in.checkDirs(p); err != nil {
+		return nil, err
+	}
+	trust, err := in.loadTrust(p.CA, want.Cluster, now)
+	if err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(trust.CAs, IsExternal) { // the cluster's own CA always assigns roles
+		s.Rules = profile.TLSRules{}
+	}
+	if p.Cert == "" {
+		return s.anonymous(in, p, trust, want, now)
+	}
+	chain, err := in.readCerts(p.Cert)
 	if err != nil {
 		return nil, err
 	}
 	if !hasExternalIssuer(chain[0], trust.CAs) {
-		b, err := loadOwn(p, keyKind, trust, chain[0], want, now)
+		b, err := in.loadOwn(p, keyKind, trust, chain[0], want, now)
 		if err == nil {
 			b.scope = s
 		}
 		return b, err
 	}
-	key, err := read(p.Key, keyKind)
+	key, err := in.read(p.Key, keyKind)
 	if err != nil {
 		return nil, err
 	}
-	return s.external(p, trust, chain, key, want, now)
+	return s.external(in, p, trust, chain, key, want, now)
 }
 
 // external checks a certificate of an external CA. p names the sources in errors.
-func (s Scope) external(p Paths, trust Trust, chain []*x509.Certificate, key []byte, want Identity, now time.Time) (*Bundle, error) {
-	b := &Bundle{Leaf: chain[0], CAs: trust.CAs, pool: trust.Pool(), scope: s}
+func (s Scope) external(in *inspection, p Paths, trust Trust, chain []*x509.Certificate, key []byte, want Identity, now time.Time) (*Bundle, error) {
+	if id, _ := s.named(chain[0]); id.Role != Node {
+		s.Rules.Peers = s.Rules.IfUnnamed
+	}
+	b := &Bundle{Leaf: chain[0], CAs: trust.CAs, pool: trust.Pool(), scope: s, signer: chain[0]}
 	b.Self, b.ClientNode = s.identify(b.Leaf)
 	b.Self.Cluster, b.Self.Name = cmp.Or(trust.Cluster, want.Cluster), cmp.Or(b.Self.Name, want.Name)
 	switch {
@@ -170,16 +210,20 @@ func (s Scope) external(p Paths, trust Trust, chain []*x509.Certificate, key []b
 	case want.Name != "" && b.Self.Name != want.Name:
 		return nil, &Refusal{File: p.Cert, Field: "name", Have: b.Self.Name, Want: fmt.Sprintf("%q", want.Name), Next: "Use the certificate of this node, or correct node_name."}
 	}
-	if err := valid(p.Cert, b.Leaf, now); err != nil {
+	invalid := valid(p.Cert, b.Leaf, now)
+	err := in.judge(profile.UnusableCertificate, invalid)
+	if err != nil {
 		return nil, err
 	}
-	var err error
 	if b.pair, err = p.keyPair(chain, key); err != nil {
 		return nil, err
 	}
-	if err := b.verify(chain[1:], want.Role == Node, now); err != nil {
-		return nil, &Refusal{File: p.Cert, Field: "the CA", Have: b.Leaf.Issuer.CommonName, Want: "one of " + p.CA + ", or an intermediate that follows the certificate",
+	if err := b.verify(chain[1:], s.usages(want.Role, b.ClientNode), now); err != nil && invalid == nil {
+		refusal := &Refusal{File: p.Cert, Field: "the CA", Have: b.Leaf.Issuer.CommonName, Want: "one of " + p.CA + ", or an intermediate that follows the certificate",
 			Next: "Append all intermediates to the certificate. A node's certificate must allow both server and client authentication.", Err: err}
+		if err := in.judge(profile.UnusableCertificate, refusal); err != nil {
+			return nil, err
+		}
 	}
 	return b, nil
 }
@@ -195,25 +239,26 @@ func (p Paths) keyPair(chain []*x509.Certificate, key []byte) (tls.Certificate, 
 }
 
 // loadHTTPS reads the files of Options.HTTPSOnly.
-func loadHTTPS(p Paths, now time.Time) (_ *Bundle, err error) {
+func (s Scope) loadHTTPS(p Paths, now time.Time) (_ *Bundle, err error) {
+	in := s.inspect()
 	var trust Trust
 	if p.CA != "" {
-		if trust, err = LoadTrust(p.CA, "", now); err != nil {
+		if trust, err = in.loadTrust(p.CA, "", now); err != nil {
 			return nil, err
 		}
 	}
-	chain, err := ReadCerts(p.Cert)
+	chain, err := in.readCerts(p.Cert)
 	if err != nil {
 		return nil, err
 	}
-	key, err := read(p.Key, suppliedKey)
+	key, err := in.read(p.Key, suppliedKey)
 	if err != nil {
 		return nil, err
 	}
 	pair, err := p.keyPair(chain, key)
-	if err := cmp.Or(err, valid(p.Cert, chain[0], now)); err != nil {
+	if err := cmp.Or(err, in.judge(profile.UnusableCertificate, valid(p.Cert, chain[0], now))); err != nil {
 		return nil, err
 	}
 	self := Identity{Cluster: trust.Cluster, Name: chain[0].Subject.CommonName}
-	return &Bundle{Self: self, Leaf: chain[0], CAs: trust.CAs, pool: trust.Pool(), pair: pair, signer: chain[0]}, nil
+	return &Bundle{Self: self, Leaf: chain[0], CAs: trust.CAs, pool: trust.Pool(), pair: pair, signer: chain[0], weaknesses: in.Admitted}, nil
 }

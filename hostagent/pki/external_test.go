@@ -53,7 +53,7 @@ func TestExternalCertificates(t *testing.T) {
 		{name: "client node", cert: root.Issue("client.dc1.consul"), clientNode: true},
 		{name: "intermediates", cert: issuing.Issue(server)},
 		{name: "for this node", cert: root.Issue(server, "a."+server)},
-		{name: "datacenter and domain", cert: root.Issue("server.east.example.com"), scope: Scope{"East", "example.com."}},
+		{name: "datacenter and domain", cert: root.Issue("server.east.example.com"), scope: Scope{Datacenter: "East", Domain: "example.com."}},
 		{name: "RSA", cert: withKey(must[*rsa.PrivateKey](t)(rsa.GenerateKey(rand.Reader, 2048)))},
 		{name: "Ed25519", cert: withKey(ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize)))},
 		{name: "for another node", cert: root.Issue(server, "b."+server), refused: "name"},

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/private"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -140,17 +141,7 @@ func ReadRequest(path string) (der []byte, err error) {
 }
 
 // ReadCerts reads the certificates in a file, which must contain at least one.
-func ReadCerts(path string) ([]*x509.Certificate, error) {
-	b, err := read(path, publicFile)
-	if err != nil {
-		return nil, err
-	}
-	certs, err := parseCerts(b)
-	if err != nil {
-		return nil, unreadable(path, "certificates in PEM", err)
-	}
-	return certs, nil
-}
+func ReadCerts(path string) ([]*x509.Certificate, error) { return new(inspection).readCerts(path) }
 
 func parseCerts(b []byte) (certs []*x509.Certificate, err error) {
 	for {
@@ -174,10 +165,12 @@ func parseCerts(b []byte) (certs []*x509.Certificate, err error) {
 }
 
 // ReadKey reads a private key. It refuses a file that other users can access.
-func ReadKey(path string) (*ecdsa.PrivateKey, error) { return readKey(path, secretFile) }
+func ReadKey(path string) (*ecdsa.PrivateKey, error) {
+	return new(inspection).readKey(path, secretFile)
+}
 
-func readKey(path string, kind fileKind) (*ecdsa.PrivateKey, error) {
-	b, err := read(path, kind)
+func (in *inspection) readKey(path string, kind fileKind) (*ecdsa.PrivateKey, error) {
+	b, err := in.read(path, kind)
 	if err != nil {
 		return nil, err
 	}
@@ -224,7 +217,9 @@ const (
 
 // read reads a file that only its owner can write, and that has no more readers than its kind allows. It checks the
 // mode of the opened file, not of the path.
-func read(path string, kind fileKind) ([]byte, error) {
+func read(path string, kind fileKind) ([]byte, error) { return new(inspection).read(path, kind) }
+
+func (in *inspection) read(path string, kind fileKind) ([]byte, error) {
 	f, err := os.Open(path)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, &Refusal{File: path, Field: "the file", Have: "missing", Want: "there",
@@ -251,7 +246,10 @@ func read(path string, kind fileKind) ([]byte, error) {
 		forbidden &^= 0o040 // our group may read a file of root
 	}
 	if mode&forbidden != 0 {
-		return nil, &Refusal{File: path, Field: "mode", Have: fmt.Sprintf("%04o", mode), Want: want, Next: "Run " + private.Command(path, 0o600) + "." + exposed(secret)}
+		refusal := &Refusal{File: path, Field: "mode", Have: fmt.Sprintf("%04o", mode), Want: want, Next: "Run " + private.Command(path, 0o600) + "." + exposed(secret)}
+		if err := in.judge(profile.FileMode, refusal); err != nil {
+			return nil, err
+		}
 	}
 	return textfile.ReadKeysFrom(f, path, maxFile)
 }

@@ -85,11 +85,12 @@ func (s Scope) Check(f Files, want Identity, clientNode bool, now time.Time) err
 	if err != nil {
 		return invalid(p.Cert, err)
 	}
-	trust, err := checkTrust(p.CA, cas, want.Cluster, now)
+	in := s.inspect()
+	trust, err := in.checkTrust(p.CA, cas, want.Cluster, now)
 	if err != nil {
 		return err
 	}
-	b, err := s.external(p, trust, chain, f.Key, want, now)
+	b, err := s.external(in, p, trust, chain, f.Key, want, now)
 	if err == nil && b.ClientNode != clientNode {
 		names := map[bool]string{false: s.name("server"), true: s.name("client")}
 		return &Refusal{File: p.Cert, Field: "role", Have: names[b.ClientNode], Want: fmt.Sprintf("%q", names[clientNode]), Next: "Give each node a certificate for its own role only."}

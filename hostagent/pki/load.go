@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/private"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // Paths names the files of a TLS peer.
@@ -32,19 +33,23 @@ type Bundle struct {
 	pair       tls.Certificate
 	signer     *x509.Certificate // the CA in Leaf's chain that expires first
 	scope      Scope
+	weaknesses []profile.Weakness
 }
 
 // Load reads and checks certificate files that use the cluster's own CA. want is the required identity, in which empty
 // fields match any value.
 func Load(p Paths, want Identity, now time.Time) (*Bundle, error) {
 	if _, err := LoadCAs(p.CA, want.Cluster, now); err != nil {
-		return nil, cmp.Or(p.checkDirs(), err)
+		return nil, cmp.Or(new(inspection).checkDirs(p), err)
 	}
 	return Scope{}.load(p, secretFile, want, now)
 }
 
-func (p Paths) checkDirs() error {
-	return cmp.Or(checkDir(filepath.Dir(p.CA)), checkDir(filepath.Dir(p.Key)))
+func (in *inspection) checkDirs(p Paths) error {
+	if err := in.checkDir(filepath.Dir(p.CA)); err != nil || p.Key == "" {
+		return err
+	}
+	return in.checkDir(filepath.Dir(p.Key))
 }
 
 // Faults returns why each of the files cannot be read, such as its absence or its mode. Empty paths are skipped. Loading
@@ -66,8 +71,8 @@ func (p Paths) Faults() (all []error) {
 }
 
 // loadOwn checks a certificate of the cluster's own CA.
-func loadOwn(p Paths, keyKind fileKind, trust Trust, leaf *x509.Certificate, want Identity, now time.Time) (*Bundle, error) {
-	key, err := readKey(p.Key, keyKind)
+func (in *inspection) loadOwn(p Paths, keyKind fileKind, trust Trust, leaf *x509.Certificate, want Identity, now time.Time) (*Bundle, error) {
+	key, err := in.readKey(p.Key, keyKind)
 	if err != nil {
 		return nil, err
 	}
@@ -93,7 +98,7 @@ func loadOwn(p Paths, keyKind fileKind, trust Trust, leaf *x509.Certificate, wan
 		return nil, &Refusal{File: p.Key, Field: "the key", Have: "of another certificate", Want: "that of " + p.Cert,
 			Next: "Copy both files from the same source, or recreate both with holdfast cert and -overwrite."}
 	}
-	if err := b.verify(nil, b.Self.Role == Node, now); err != nil {
+	if err := b.verify(nil, usagesOf(b.Self.Role), now); err != nil {
 		return nil, &Refusal{File: p.Cert, Field: "the CA", Have: b.Leaf.Issuer.CommonName, Want: "one of " + p.CA,
 			Next: "Reissue the certificate with the CA of this cluster, or add the CA that signed it.", Err: err}
 	}
@@ -101,13 +106,16 @@ func loadOwn(p Paths, keyKind fileKind, trust Trust, leaf *x509.Certificate, wan
 	return b, nil
 }
 
-// verify checks the chain of the bundle's own certificate, and sets b.signer. If node is true, the certificate must
-// also be valid for accepting connections.
-func (b *Bundle) verify(intermediates []*x509.Certificate, node bool, now time.Time) error {
-	usages := []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
-	if node {
-		usages = append(usages, x509.ExtKeyUsageServerAuth)
+// usagesOf returns the extended key usages that a role needs. A node also accepts connections.
+func usagesOf(role Role) []x509.ExtKeyUsage {
+	if role == Node {
+		return []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth, x509.ExtKeyUsageServerAuth}
 	}
+	return []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth}
+}
+
+// verify checks the chain of the bundle's own certificate for each usage, and sets b.signer.
+func (b *Bundle) verify(intermediates []*x509.Certificate, usages []x509.ExtKeyUsage, now time.Time) error {
 	for _, u := range usages {
 		chains, err := b.Leaf.Verify(x509.VerifyOptions{Roots: b.pool, Intermediates: poolOf(intermediates), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{u}})
 		if err != nil {
@@ -136,7 +144,7 @@ func checkCAs(path string, all []*x509.Certificate, cluster string, now time.Tim
 			return nil, &Refusal{File: path, Field: "a certificate", Have: c.Subject.String(), Want: "a Holdfast CA", Next: "Remove it; create CAs with holdfast cert create-ca.", Err: err}
 		}
 	}
-	trust, err := checkTrust(path, all, cluster, now)
+	trust, err := new(inspection).checkTrust(path, all, cluster, now)
 	return trust.CAs, err
 }
 
@@ -151,7 +159,7 @@ func valid(path string, c *x509.Certificate, now time.Time) error {
 }
 
 // checkDir refuses a directory in which others could replace a file.
-func checkDir(dir string) error {
+func (in *inspection) checkDir(dir string) error {
 	fi, err := os.Stat(dir)
 	if err != nil {
 		return &Refusal{File: dir, Field: "the directory", Have: "missing", Want: "there", Next: "Create it with holdfast cert, or specify another.", Err: err}
@@ -161,7 +169,9 @@ func checkDir(dir string) error {
 		return err
 	}
 	if mode&0o022 != 0 && fi.Mode()&os.ModeSticky == 0 {
-		return &Refusal{File: dir, Field: "mode", Have: fmt.Sprintf("%04o", mode), Want: "writable only by its owner", Next: "Run " + private.Command(dir, 0o700) + "."}
+		return in.judge(profile.FileMode, &Refusal{
+			File: dir, Field: "mode", Have: fmt.Sprintf("%04o", mode), Want: "writable only by its owner", Next: "Run " + private.Command(dir, 0o700) + ".",
+		})
 	}
 	return nil
 }

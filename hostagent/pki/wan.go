@@ -52,7 +52,9 @@ func (b *Bundle) verifyWAN(datacenter string, usage x509.ExtKeyUsage) func(tls.C
 // checkServerOf checks that a certificate is that of a server of the datacenter, or of any if that is empty. It does not
 // verify the chain.
 func (b *Bundle) checkServerOf(leaf *x509.Certificate, datacenter string) error {
-	nameIn := func(datacenter string) string { return Scope{datacenter, b.scope.Domain}.name("server") }
+	nameIn := func(datacenter string) string {
+		return Scope{Datacenter: datacenter, Domain: b.scope.Domain}.name("server")
+	}
 	grants := func(name string) bool {
 		labels := strings.Split(name, ".")
 		return len(labels) > 2 && labels[1] != "*" && strings.EqualFold(name, nameIn(cmp.Or(datacenter, labels[1])))

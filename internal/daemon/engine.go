@@ -236,6 +236,7 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 	}
 	if certs != nil {
 		cfg.Security = certs
+		reportWeaknesses(&cfg, certs)
 		watch, stop := context.WithCancel(ctx)
 		defer stop()
 		go certs.Watch(watch, pki.PollInterval) // not awaited, because it may block on a stalled disk
@@ -256,6 +257,7 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 	}
 	if httpsCerts != nil {
 		cfg.Listeners.TLS = httpsCerts.HTTPS()
+		reportWeaknesses(&cfg, httpsCerts)
 		cfg.Listeners.Certificate = func() *x509.Certificate { return httpsCerts.Current().Leaf }
 		watch, stop := context.WithCancel(ctx)
 		defer stop()

@@ -49,13 +49,18 @@ type clientPort struct {
 	gossip bool
 }
 
+// isNew reports whether the node with this directory has never run under an earlier release.
+func (p *clientPort) isNew(dir string) bool {
+	p.once.Do(func() { p.gossip = hasFile(dir, gossipPortFile) || !hasRunAsClient(dir) })
+	return p.gossip
+}
+
 // choose moves a new client node to ports.serf_lan, unless that is disabled.
 func (p *clientPort) choose(c *config.Config) {
 	if !mayUseGossipPort(c) {
 		return
 	}
-	p.once.Do(func() { p.gossip = hasFile(c.Client.Dir, gossipPortFile) || !hasRunAsClient(c.Client.Dir) })
-	if !p.gossip || c.Listeners.Gossip == "" {
+	if !p.isNew(c.Client.Dir) || c.Listeners.Gossip == "" {
 		return
 	}
 	host, _, _ := net.SplitHostPort(c.Client.Advertise) // validated

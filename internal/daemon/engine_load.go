@@ -33,7 +33,7 @@ type loader struct {
 
 func newLoader(env *command.Env, flags *flag.FlagSet, defaults config.Defaults) *loader {
 	l := &loader{env: env, input: config.Input{Defaults: defaults, Getenv: env.Getenv}}
-	l.input.AcceptExposure = defaults == config.ConsulDefaults && env.Profile.Has(profile.AcceptsExposure)
+	l.input.AcceptExposure = defaults == config.ConsulDefaults && env.Profile.Has(profile.ReportsWeaknesses)
 	l.input.Federate = defaults == config.ConsulDefaults && env.Profile.Has(profile.Federation)
 	flags.Var((*command.Strings)(&l.input.Files), "config-file", "configuration `file`; may be repeated")
 	flags.Var((*command.Strings)(&l.input.Dirs), "config-dir", "`directory` from which to read every *.hcl and *.json; may be repeated")
@@ -122,6 +122,7 @@ func (l *loader) completeWith(said *config.Source, build func(*config.File) (*co
 	file.LogConfigFile = cmp.Or(l.logFile, file.LogConfigFile)
 	file.DataDir = cmp.Or(file.DataDir, l.devDir)
 	l.defaults.fill(file)
+	file.Upgraded = l.input.AcceptExposure && l.upgraded(file)
 	report := said.Running()
 	c, err := build(file)
 	if err != nil {
@@ -144,6 +145,14 @@ func (l *loader) completeWith(said *config.Source, build func(*config.File) (*co
 		c.Warnings = append(c.Warnings, "development mode: all data is deleted when the engine exits")
 	}
 	return c, nil
+}
+
+// upgraded reports whether a node with Consul's defaults may have run under 0.5.0 or earlier.
+func (l *loader) upgraded(f *config.File) bool {
+	if f.Server != nil && !*f.Server {
+		return f.DataDir == "" || !l.port.isNew(f.DataDir)
+	}
+	return l.defaults.current.StrictProfile
 }
 
 // dropUnsupportedWatches removes the watches of the types that only Consul serves, with a warning.

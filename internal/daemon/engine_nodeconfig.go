@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/memlimit"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config {
@@ -37,7 +38,7 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 	}
 	n.Timing.SnapshotThreshold, n.Timing.SnapshotInterval, n.Timing.TrailingLogs = c.Snapshots.Threshold, c.Snapshots.Interval, c.Snapshots.Trailing
 	n.RetryWindow, n.Times = c.Times.Hold, httpapi.Times{SessionTTLMin: c.Times.SessionTTLMin, Wait: c.Times.Wait, MaxWait: c.Times.MaxWait}
-	n.Restrictions, n.ConfigProblems = restrictionsOf(c), append(unenforcedKeys(c), exposures(c)...)
+	n.Restrictions, n.ConfigProblems = restrictionsOf(c), append(unenforcedKeys(c), problemsOf(c.Review.Admitted)...)
 	for _, u := range c.Unfederated {
 		n.ConfigProblems = append(n.ConfigProblems, api.Problem{Kind: string(health.Other), What: u.Key + " has no effect", Why: u.Why, Next: u.Next})
 	}
@@ -209,13 +210,9 @@ func unenforcedKeys(c *config.Config) (all []api.Problem) {
 	return all
 }
 
-// exposures describes the listeners without TLS that were accepted without allow_plaintext.
-func exposures(c *config.Config) (all []api.Problem) {
-	for _, e := range c.Exposed {
-		all = append(all, api.Problem{
-			Kind: string(health.Plaintext), What: e.Listener + " has no TLS", Why: e.Risk,
-			Next: "Use TLS or a loopback address. If the network is trusted, set allow_plaintext = true to dismiss this notice",
-		})
+func problemsOf(weaknesses []profile.Weakness) (all []api.Problem) {
+	for _, w := range weaknesses {
+		all = append(all, w.Problem())
 	}
 	return all
 }

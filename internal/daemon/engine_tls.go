@@ -8,17 +8,20 @@ import (
 	"net"
 	"os/signal"
 	"path/filepath"
+	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/enroll"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -34,7 +37,7 @@ var (
 // complete builds the configuration. A cluster without a configured ID takes the one in its CA, if that has one.
 func complete(f *config.File) (*config.Config, error) {
 	if ca, _, _ := f.CertFiles(); ca != "" && f.Cluster.ID == "" {
-		trust, err := pki.LoadTrust(ca, "", time.Now())
+		trust, err := tolerance(f.Profile()).LoadTrust(ca, "", time.Now())
 		if err != nil {
 			return nil, err
 		}
@@ -45,6 +48,9 @@ func complete(f *config.File) (*config.Config, error) {
 	}
 	return build(f)
 }
+
+// tolerance returns the scope for files that have no roles, such as CAs and the certificate of HTTPS.
+func tolerance(p profile.Profile) pki.Scope { return pki.Scope{Rules: profile.TLSRules{Profile: p}} }
 
 // withToken builds the configuration of a node with the cluster's own CA, which does not accept the gossip key for enrollment.
 func withToken(f *config.File) (*config.Config, error) {
@@ -72,11 +78,32 @@ func openCerts(c *config.Config, log hclog.Logger) (*pki.Certs, error) {
 	}
 	certs, err := pki.Open(pki.Paths{CA: c.TLS.CA, Cert: c.TLS.Cert, Key: c.TLS.Key},
 		pki.Identity{Cluster: c.Cluster.ID, Role: pki.Node, Name: c.Node}, tlsOptions(c, log.Named("tls")))
-	if err == nil && c.Client != nil && !certs.Current().ClientNode {
+	if err == nil && c.Client != nil && !certs.Current().ClientNode && !reportsUnnamedPeers(certs) {
 		log.Warn("the certificate of this client node also allows it to join as a server and receive all data",
 			"next", "issue one with holdfast cert create-node --client-node, and then rotate the CA")
 	}
 	return certs, err
+}
+
+func reportsUnnamedPeers(certs *pki.Certs) bool {
+	return slices.ContainsFunc(certs.Weaknesses(), func(w profile.Weakness) bool { return w.Flaw == profile.UnnamedPeers })
+}
+
+// A weaknessLister is a set of certificates that may be reloaded.
+type weaknessLister interface{ Weaknesses() []profile.Weakness }
+
+// reportWeaknesses adds the current weaknesses of certificates to a node's problems.
+func reportWeaknesses(cfg *node.Config, certs weaknessLister) {
+	others := cfg.HostProblems
+	cfg.HostProblems = func() []api.Problem {
+		all := others()
+		for _, p := range problemsOf(certs.Weaknesses()) {
+			if !slices.ContainsFunc(all, func(q api.Problem) bool { return q.What == p.What && q.Why == p.Why }) { // HTTPS may share a file
+				all = append(all, p)
+			}
+		}
+		return all
+	}
 }
 
 // tlsOptions returns the options for the certificates of the server port.
@@ -88,7 +115,7 @@ func tlsOptions(c *config.Config, log hclog.Logger) pki.Options {
 }
 
 func scopeOf(c *config.Config) pki.Scope {
-	return pki.Scope{Datacenter: c.Datacenter, Domain: c.TLS.Domain}
+	return pki.Scope{Datacenter: c.Datacenter, Domain: c.TLS.Domain, Rules: c.TLS.Rules}
 }
 
 // openHTTPSCerts opens the certificates of HTTPS, or returns nil if it has those of the server port.
@@ -98,7 +125,8 @@ func openHTTPSCerts(c *config.Config, log hclog.Logger) (*pki.Certs, error) {
 		return nil, nil
 	}
 	return pki.Open(pki.Paths(o.Own), pki.Identity{}, pki.Options{
-		HTTPSOnly: true, AnyClient: o.Own.CA == "", AllowTLS12: o.AllowTLS12, CipherSuites: o.CipherSuites, Logger: log.Named("tls"),
+		HTTPSOnly: true, AnyClient: o.Own.CA == "", AllowTLS12: o.AllowTLS12, CipherSuites: o.CipherSuites,
+		Scope: tolerance(c.Review.Profile), Logger: log.Named("tls"),
 	})
 }
 
@@ -148,5 +176,6 @@ func enrollNode(ctx context.Context, c *config.Config, cfg *node.Config) error {
 	}
 	go keeper.Run(ctx) // not awaited, because it may block on a stalled disk
 	cfg.Security, cfg.Gossip.KeyID = keeper, keeper.KeyID()
+	reportWeaknesses(cfg, keeper)
 	return nil
 }

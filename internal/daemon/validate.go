@@ -51,7 +51,7 @@ It also refuses malformed values that the engine accepts, such as an address wit
 		return func(_ context.Context, paths []string) error {
 			if *asConsul {
 				l.input.Defaults = config.ConsulDefaults
-				l.input.AcceptExposure = profile.Consul.Has(profile.AcceptsExposure)
+				l.input.AcceptExposure = profile.Consul.Has(profile.ReportsWeaknesses)
 				l.input.Federate = profile.Consul.Has(profile.Federation)
 			}
 			if l.dev {

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"io/fs"
 	"slices"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // check does what the engine does with a configuration before it opens stores and listeners.
@@ -59,15 +61,18 @@ func otherFaults(c *config.Config) []error {
 func (l *loader) checkCertificates(c *config.Config) error {
 	log := hclog.NewNullLogger()
 	if !c.TLS.Enrolls() || c.Listeners.HTTPSOptions.Own.Cert != c.TLS.Cert { // otherwise the certificate does not exist yet
-		if _, err := openHTTPSCerts(c, log); err != nil {
+		certs, err := openHTTPSCerts(c, log)
+		if err != nil {
 			return err
 		}
+		warnOfWeaknesses(c, certs)
 	}
 	if c.TLS.Enrolls() {
-		_, err := pki.LoadTrust(c.TLS.CA, "", time.Now())
+		_, err := scopeOf(c).LoadTrust(c.TLS.CA, "", time.Now())
 		return err
 	}
 	certs, err := openCerts(c, log)
+	warnOfWeaknesses(c, certs)
 	if err != nil || c.Client != nil {
 		return err
 	}
@@ -85,13 +90,25 @@ func (l *loader) checkCertificates(c *config.Config) error {
 	return cfg.Validate()
 }
 
+// warnOfWeaknesses adds the weaknesses of certs, which may be nil, to the warnings.
+func warnOfWeaknesses(c *config.Config, certs *pki.Certs) {
+	if certs == nil {
+		return
+	}
+	for _, w := range certs.Weaknesses() {
+		if !slices.Contains(c.Warnings, w.String()) {
+			c.Warnings = append(c.Warnings, w.String())
+		}
+	}
+}
+
 // checkIssuer returns why a server with auto_encrypt.allow_tls cannot sign, which does not prevent its start. It does not
 // need the server's own certificate, and leaves a fault of the CA file to checkCertificates.
 func checkIssuer(c *config.Config) error {
 	if c.Client != nil || c.TLS == nil || c.TLS.Enrollment.TTL == 0 {
 		return nil
 	}
-	if trust, err := pki.LoadTrust(c.TLS.CA, "", time.Now()); err == nil {
+	if trust, err := scopeOf(c).LoadTrust(c.TLS.CA, "", time.Now()); err == nil {
 		return issuerOf(c, nil).CheckWith(trust.CAs)
 	}
 	return nil
@@ -165,7 +182,11 @@ func certificateFaults(c *config.Config) []error {
 	case c.TLS != nil:
 		node = pki.Paths{CA: c.TLS.CA, Cert: c.TLS.Cert, Key: c.TLS.Key}
 	}
-	return slices.Concat(node.Faults(), https.Faults())
+	faults := slices.Concat(node.Faults(), https.Faults())
+	if c.Review.Profile.Admits(profile.FileMode) {
+		return slices.DeleteFunc(faults, func(err error) bool { return !errors.Is(err, fs.ErrNotExist) })
+	}
+	return faults
 }
 
 func changeFor(err error) config.Change {

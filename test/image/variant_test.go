@@ -161,7 +161,9 @@ func TestSecuredClusterUnderBothNames(t *testing.T) {
 			}
 		})
 	}
-	refused(t, "plain HTTP is not encrypted", once(append(container, "validate", "-client=0.0.0.0", "/c")...)...)
 	shareKey(t, dir)
-	refused(t, "readable only by its owner", once(append(container, "validate", "/c")...)...)
+	refused(t, "readable only by its owner", once(append(container, "holdfast", "validate", "/c")...)...)
+	for _, weakness := range []string{"HTTP at 0.0.0.0 has no TLS", "is open to other users"} {
+		await(t, weakness, once(append(container, "sh", "-c", "consul validate -client=0.0.0.0 /c 2>&1")...)...)
+	}
 }

@@ -72,7 +72,7 @@ type Keeper struct {
 // Start returns once the node has a valid certificate. It retries while no server is available, and fails if the servers refuse.
 // With a valid certificate on disk it contacts no server.
 func Start(ctx context.Context, o Options) (*Keeper, error) {
-	authority, err := pki.LoadTrust(o.CAFile, "", time.Now())
+	authority, err := o.TLS.Scope.LoadTrust(o.CAFile, "", time.Now())
 	if err != nil {
 		return nil, err
 	}
@@ -132,7 +132,7 @@ func (k *Keeper) openKey() error {
 
 // loadCAs returns the valid CAs in a file, or nil if the file is refused.
 func (k *Keeper) loadCAs(path string) []*x509.Certificate {
-	t, err := pki.LoadTrust(path, k.identity.Cluster, time.Now())
+	t, err := k.opts.TLS.Scope.LoadTrust(path, k.identity.Cluster, time.Now())
 	if err != nil {
 		return nil
 	}

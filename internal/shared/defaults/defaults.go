@@ -21,6 +21,8 @@ const week = "168h"
 type Current struct {
 	FailoverMode string
 	Backup       *options.Backup // nil without scheduled backups
+	// StrictProfile means that the profile consul checks the Host header, and requires a role in the certificate of every node.
+	StrictProfile bool
 }
 
 // OfGeneration returns what a store of the given generation ran with, if its configuration omitted every attribute.
@@ -28,7 +30,7 @@ func OfGeneration(generation int) Current {
 	if generation >= Generation {
 		return Current{}
 	}
-	return Current{FailoverMode: options.Disabled, Backup: &options.Backup{RetainCount: options.DefaultRetainCount}}
+	return Current{FailoverMode: options.Disabled, Backup: &options.Backup{RetainCount: options.DefaultRetainCount}, StrictProfile: true}
 }
 
 // Mode returns the failover mode of a server with the given disks, if its configuration names none.

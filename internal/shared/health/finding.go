@@ -71,10 +71,12 @@ const (
 	Certificate        Kind = "certificate"
 	Unenforced         Kind = "security_not_enforced"
 	Plaintext          Kind = "plaintext"
+	Weak               Kind = "weak_security"
 	Revoked            Kind = "certificates_revoked"
 	ReadableSecrets    Kind = "readable_secrets"
 	LenientDefault     Kind = "lenient_default"
 	Overridden         Kind = "configuration_overridden"
+	KeyIgnored         Kind = "key_ignored"
 	Services           Kind = "services_not_synced"
 	DuplicateName      Kind = "duplicate_name"
 	DuplicateServer    Kind = "duplicate_server"
@@ -164,6 +166,8 @@ var kinds = []kindInfo{
 	{LenientDefault, 0, "The cluster keeps a less secure or less compatible default of an earlier release"},
 	{ReadableSecrets, 0, "The cluster stores the secrets of tokens"},
 	{Plaintext, 0, "Other machines can reach a listener without TLS"},
+	{Weak, 0, "A node runs with a security weakness that Consul also accepts"},
+	{KeyIgnored, 0, "A configuration key that matters in an incident is ignored"},
 	{Revoked, 0, "Certificates of client nodes are revoked"},
 	{NotLocked, 0, "The program is not locked in memory"},
 	{UDPBlocked, 0, "UDP is blocked between the nodes"},
@@ -192,7 +196,7 @@ func (k Kind) Repairable() bool { return k.has(repairable) }
 // Advisory reports whether an engine's problem of this kind is only a notice. One team that fills its prefix, for example, must
 // not make the cluster degraded.
 func (k Kind) Advisory() bool {
-	return slices.Contains([]Kind{Placement, NotLocked, LenientDefault, ReadableSecrets, Revoked, CorruptionKept, PrefixQuota, Limited, UDPBlocked, DuplicateServer, Plaintext}, k)
+	return slices.Contains([]Kind{Placement, NotLocked, LenientDefault, ReadableSecrets, Revoked, CorruptionKept, PrefixQuota, Limited, UDPBlocked, DuplicateServer, Plaintext, Weak, KeyIgnored}, k)
 }
 
 // Finding is one problem and its remedy.

@@ -9,7 +9,7 @@ type Trait int
 // The traits.
 const (
 	AgentIsEngine Trait = iota
-	AcceptsExposure
+	ReportsWeaknesses
 	AnnouncesStart
 	ConsulMetrics
 	ConsulValues
@@ -41,9 +41,9 @@ var Table = [traits]Row{
 		"`agent`", "Runs the host agent",
 		"Runs an engine with [Consul's defaults](configuration.md#consul-configuration-files), which `validate` also uses",
 	},
-	AcceptsExposure: {
-		"Listeners without TLS beyond loopback", "Need `allow_plaintext`. An `acl` block needs TLS on such a server port",
-		"Are [accepted and reported](#listeners-without-tls) if the configuration calls for them",
+	ReportsWeaknesses: {
+		"A weak configuration, such as a listener without TLS or a private key that others can read", "Is refused. `allow_plaintext` permits the listener",
+		"Starts if Consul would, and is [reported](#weaknesses)",
 	},
 	AnnouncesStart: {"A started engine", "Logs its addresses", "Also logs `Consul agent running!`, which test libraries wait for"},
 	ConsulMetrics:  {"Metrics", "Holdfast's, without a prefix", "Also [Consul's key metrics](metrics.md#under-the-name-consul), with its prefix and quantiles"},
