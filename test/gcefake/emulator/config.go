@@ -25,6 +25,8 @@ type Config struct {
 	NAT []string
 	// Services are the APIs that are enabled from the start.
 	Services []string
+	// KeyFiles allows keys of service accounts, which organizations forbid by default.
+	KeyFiles bool
 
 	// WithoutDefaultRules omits the firewall rules of the network "default".
 	WithoutDefaultRules bool

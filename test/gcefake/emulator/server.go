@@ -140,7 +140,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 		hr = hr.Clone(hr.Context())
 		hr.URL.Path, hr.URL.RawPath = strings.TrimPrefix(hr.URL.Path, AdminPath), strings.TrimPrefix(hr.URL.RawPath, AdminPath)
 	}
-	if s.serveTunnel(w, hr) || s.serveImpersonation(w, hr, body) || s.serveOtherAPIs(w, hr, body) || s.serveServiceUsage(w, hr, body) || refuseKeyFiles(w, hr) {
+	if s.serveTunnel(w, hr) || s.serveImpersonation(w, hr, body) || s.serveOtherAPIs(w, hr, body) || s.serveServiceUsage(w, hr, body) || s.serveKeyFiles(w, hr) {
 		return
 	}
 	call := &Call{Time: s.config.Clock.Now(), Path: strings.TrimPrefix(hr.URL.Path, "/compute/v1/"), RequestID: hr.URL.Query().Get("requestId")}

@@ -15,14 +15,14 @@ import (
 const AdminPath = "/admin"
 
 // Established returns c for a project that has been in use: its APIs are enabled and its quotas raised, unless c specifies them,
-// and the firewall rules of the network "default" are deleted.
+// the firewall rules of the network "default" are deleted, and key files are allowed.
 func Established(c Config) Config {
 	if c.Services == nil {
 		c.Services = []string{ComputeAPI, ResourceManagerAPI, IAMAPI, CredentialsAPI}
 	}
 	quota := maps.Clone(raisedLimits)
 	maps.Copy(quota, c.Quota)
-	c.Quota, c.WithoutDefaultRules = quota, true
+	c.Quota, c.WithoutDefaultRules, c.KeyFiles = quota, true, true
 	return c
 }
 
