@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -94,8 +95,12 @@ type KVHistory struct {
 	Next string `json:",omitempty"`
 	// CanUndo means that the partition has the format level for Client.Undo.
 	CanUndo bool `json:",omitempty"`
-	// LatestDeletion is set on request, unless there is none or its keys exist again. It spans a whole transaction or loop.
+	// LatestDeletion is set on request, unless there is none or its keys exist again. It spans the deletions of a whole run.
 	LatestDeletion *KVUndo `json:",omitempty"`
+	// Runs are the latest that have selected changes, the latest first. They are nil unless requested, and from a server of 0.5.0.
+	// MoreRuns means that there are older ones.
+	Runs     []KVRun `json:",omitzero"`
+	MoreRuns bool    `json:",omitempty"`
 }
 
 // KVKeys selects one key, or all keys with a prefix.
@@ -133,6 +138,10 @@ type KVHistoryQuery struct {
 	Stale bool
 	// LatestDeletion requests that field of the response.
 	LatestDeletion bool
+	// Runs requests up to that many runs.
+	Runs int
+	// Accessor omits the changes of other tokens than the one with that accessor ID. A page may then be short.
+	Accessor string
 }
 
 // KVHistory returns recorded changes. It requires operator read permission, and write permission on the keys.
@@ -144,10 +153,18 @@ func (c *Client) KVHistory(ctx context.Context, o KVHistoryQuery) (history KVHis
 	if o.LatestDeletion {
 		q.Set("latest-deletion", "")
 	}
+	if o.Runs > 0 {
+		q.Set("runs", strconv.Itoa(o.Runs))
+	}
+	if o.Accessor != "" {
+		q.Set("accessor", o.Accessor)
+	}
 	if o.Stale {
 		q.Set("stale", "")
 	}
 	err = c.callHistory(ctx, request{method: http.MethodGet, path: kvHistoryPath + o.Key, query: q}, &history)
+	foreign := func(r KVRevision) bool { return o.Accessor != "" && r.Accessor != o.Accessor }
+	history.Revisions = slices.DeleteFunc(history.Revisions, foreign) // 0.5.0 ignores the parameter
 	return history, err
 }
 
@@ -248,6 +265,8 @@ type KVDiff struct {
 	Final bool `json:",omitempty"`
 	// Omitted is set in the first page, except by servers of 0.4.0.
 	Omitted *KVOmitted `json:",omitempty"`
+	// Run is set in the first page of an undo, if the history has the change. Its Selected is nil if the undo covers all of it.
+	Run *KVRun `json:",omitempty"`
 }
 
 // Add counts a difference, without appending it.

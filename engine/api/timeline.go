@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"time"
 )
@@ -45,6 +46,7 @@ const (
 	TimelineACL        TimelineKind = "acl"        // an ACL object changed, or the ACL system was bootstrapped; its name or ID
 	TimelineRestore    TimelineKind = "restore"    // a snapshot or a prefix was restored; the prefix
 	TimelineDeletion   TimelineKind = "deletion"   // keys were deleted recursively, by a transaction or in a burst; the prefix
+	TimelineWrite      TimelineKind = "write"      // one token changed many keys in a run; the prefix
 	TimelineCheck      TimelineKind = "check"      // a check changed its status; its service, or its ID if it has none
 	TimelineLock       TimelineKind = "lock"       // a session lost a lock without releasing it; the key
 	TimelineService    TimelineKind = "service"    // an instance of a service was deregistered; the service
@@ -56,7 +58,7 @@ func TimelineKinds() []TimelineKind {
 	return []TimelineKind{
 		TimelineElection, TimelineQuorum, TimelineStall, TimelineFinding, TimelineStart, TimelineExit, TimelineRepair, TimelineMembership,
 		TimelineNode, TimelineUsage, TimelineQuota, TimelineSettings, TimelineACL, TimelineRestore, TimelineDeletion, TimelineCheck, TimelineLock,
-		TimelineService, TimelineRefusal,
+		TimelineService, TimelineRefusal, TimelineWrite,
 	}
 }
 
@@ -78,7 +80,7 @@ type TimelineEvent struct {
 	// Span is nil unless the event is a condition.
 	Span *TimelineSpan `json:"span,omitempty"`
 
-	// Index is the partition's index after the write that caused the event, and Keys the number of deleted or restored keys.
+	// Index is the partition's index after the write that caused the event, and Keys the number of keys that it changed.
 	Index uint64 `json:"index,omitempty"`
 	Keys  int64  `json:"keys,omitempty"`
 	// Author is nil unless a client caused the event, and the reader has operator or ACL read permission.
@@ -177,11 +179,18 @@ type TimelineQuery struct {
 	Since, Until time.Time
 	Kinds        []TimelineKind
 	Node         string
-	// Subject selects the events whose subject starts with it, and the deletions and restores of prefixes that contain it.
+	// Subject selects the events whose subject starts with it, and the runs, deletions and restores of prefixes that contain it.
 	// With Exact, the subject must be equal.
 	Subject string
 	Exact   bool
-	Limit   int
+	// Accessor selects the events whose author has the token with that accessor ID.
+	Accessor string
+	Limit    int
+}
+
+// SelectsAuthor reports whether the query accepts an author, which may be nil.
+func (q TimelineQuery) SelectsAuthor(a *TimelineAuthor) bool {
+	return q.Accessor == "" || a != nil && a.Accessor == q.Accessor
 }
 
 // A Timeline is the response of GET /v1/operator/events.
@@ -217,6 +226,7 @@ func (c *Client) Timeline(ctx context.Context, q TimelineQuery) (Timeline, error
 	if refusal, ok := errors.AsType[*Error](err); ok && refusal.Status == http.StatusNotFound {
 		return t, fmt.Errorf("%s: %w", refusal.Node, ErrNoTimeline)
 	}
+	t.Events = slices.DeleteFunc(t.Events, func(e TimelineEvent) bool { return !q.SelectsAuthor(e.Author) }) // 0.5.0 ignores it
 	return t, err
 }
 
@@ -236,6 +246,9 @@ func (q TimelineQuery) values() url.Values {
 	}
 	if q.Subject != "" {
 		v.Set("subject", q.Subject)
+	}
+	if q.Accessor != "" {
+		v.Set("accessor", q.Accessor)
 	}
 	if q.Exact {
 		v.Set("exact", "true")

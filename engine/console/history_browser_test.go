@@ -45,10 +45,19 @@ func TestBrowserHistory(t *testing.T) {
 	p.shows("through web-1")
 	inspect("prefix")
 
-	p.press("Undo the latest deletion")
+	p.shows(`1 overwrite, 3 deletions and 4 creations under "app/" in 6 requests`)
+	p.press("Only deletions")
+	p.press(`Undo only 3 deletions under "app/"`)
 	p.shows("2 to create")
+	p.shows("This is only a part of a run")
+	inspect("part")
+	p.press("Undo the whole run")
+	p.shows("0 to create, 0 to change, 1 to delete")
 
 	p.press("Timeline")
+	p.shows(`A run of 1 overwrite`)
+	p.until(`[...document.links].filter(a => a.textContent === "deletion").slice(0, 1).map(a => a.click()).length === 1`)
+	p.shows("Events of the kind deletion")
 	p.shows(`A recursive deletion of "app/"`)
 	// One script finds and follows the link, because a refresh can move the rows between two steps.
 	p.until(`[...document.links].filter(a => a.textContent.startsWith("Undo change")).slice(0, 1).map(a => a.click()).length === 1`)

@@ -28,6 +28,8 @@ type Plan struct {
 	Index uint64
 	// Final is History.TooLargeToUndo.
 	Final bool
+	// Run is History.RunOf for an undo, if the caller has added it.
+	Run *api.KVRun
 }
 
 // Level returns the level of the state.

@@ -103,10 +103,15 @@ func (p *undoPlanner) inRange(index uint64) bool {
 }
 
 func (p *undoPlanner) owns(r *undo.Record) bool {
-	if p.first == nil || p.change.Deletions && r.Action != undo.Delete {
+	return p.first != nil && isPartOf(p.change, p.first, r)
+}
+
+// isPartOf reports whether a record belongs to a change. first is a record of the change's writer.
+func isPartOf(change api.ChangeID, first, r *undo.Record) bool {
+	if r.Action == undo.Switch || change.Deletions && r.Action != undo.Delete {
 		return false
 	}
-	return p.inRange(r.Index) && r.Action != undo.Switch && p.first.Author.Writer() == r.Author.Writer()
+	return change.First <= r.Index && r.Index <= change.Last && first.Author.Writer() == r.Author.Writer()
 }
 
 // collect finds the touches in the range of the change, and the later ones of its keys.

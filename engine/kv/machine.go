@@ -54,10 +54,11 @@ type StateMachine struct {
 	dedup  dedup
 	buried tombstoneQueue
 	ended  []Ended // returned by TakeEnded
-	// notices belongs to it too, and is replaced by each entry.
-	notices []Notice
-	scans   scanSet
-	waits   waits
+	// notices and commands belong to it too, and are replaced by each entry.
+	notices  []Notice
+	commands []Run
+	scans    scanSet
+	waits    waits
 
 	authors authors // belongs to Apply
 
@@ -135,6 +136,7 @@ func (m *StateMachine) apply(entry []byte) ([]Result, error) {
 	*t = *begin(m.state.Load())
 	t.changes.noted = m.waits.n.Load() > 0
 	t.now = batchTime(entry)
+	m.commands = m.commands[:0]
 	for i := range results {
 		if b, err = f.decode(b); err != nil {
 			return nil, err

@@ -81,11 +81,18 @@ func (m *StateMachine) completeNotices(t *txn, f *frame, from int, recorded []*u
 	if removed.count > 0 {
 		t.notice(Notice{Kind: api.TimelineDeletion, ByKey: true, Name: string(removed.folder), Count: removed.count})
 	}
+	known := len(f.author.Accessor)+len(f.author.Address) > 0
+	if command := commandOf(recorded, KeySpan{Prefix: true}); command.Size.Requests > 0 {
+		if !known {
+			command.Author = nil
+		}
+		m.commands = append(m.commands, command)
+	}
 	if len(t.notices) == from {
 		return
 	}
 	var author *Author
-	if len(f.author.Accessor)+len(f.author.Address) > 0 {
+	if known {
 		author = m.authors.of(t, f)
 	}
 	omitted := slices.ContainsFunc(recorded, func(r *undo.Record) bool { return r.Sweep != nil && r.Sweep.Omitted })

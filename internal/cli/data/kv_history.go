@@ -26,18 +26,24 @@ called. Pass a CHANGE to holdfast kv undo to take it back, or a time to holdfast
 has the whole values. With -recurse, it lists the changes under a prefix, without values.
 In a pipe, the change and the address need -wide.
 
+The latest runs follow on standard error, each with its size and its undo. A run is the changes that
+one token has made without a pause of 5 seconds, such as an import or a loop. -runs lists only runs.
+
 It requires operator read permission, and write permission on the keys.
 
   $ holdfast kv history config/greeting
-  $ holdfast kv history -recurse -deletions config/   (who deleted this?)`,
+  $ holdfast kv history -recurse -deletions config/   (who deleted this?)
+  $ holdfast kv history -recurse -runs -accessor-id ID ""   (what did this token change?)`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o kvHistory
 		o.Define(env, flags)
 		o.DefinePartition(flags)
 		flags.BoolVar(&o.query.Recurse, "recurse", false, "list the changes of every key with the prefix KEY")
 		flags.BoolVar(&o.query.Deletions, "deletions", false, "list only deletions")
+		flags.StringVar(&o.query.Accessor, "accessor-id", "", "list only the changes of the token with this accessor `ID`")
+		flags.BoolVar(&o.runs, "runs", false, "list runs of changes instead of single ones, the latest last")
 		flags.BoolVar(&o.query.Stale, "stale", false, "allow a stale response from the queried node, even if it is not the leader")
-		flags.IntVar(&o.limit, "limit", 50, "largest `number` of changes to list; 0 lists all")
+		flags.IntVar(&o.limit, "limit", 50, "largest `number` of changes or runs to list; 0 lists all")
 		flags.BoolVar(&o.wide, "wide", false, "add the change, the token's description and the address, as on a terminal")
 		flags.BoolVar(&o.json, "json", false, "print JSON")
 		return command.WithArg("KEY", o.run)
@@ -50,6 +56,7 @@ type kvHistory struct {
 	limit int
 	json  bool
 	wide  bool
+	runs  bool
 }
 
 func (o *kvHistory) run(ctx context.Context, key string) error {
@@ -57,6 +64,9 @@ func (o *kvHistory) run(ctx context.Context, key string) error {
 		return command.Usage("-limit %d: must not be negative", o.limit)
 	}
 	o.query.Key, o.query.Partition = key, o.Partition
+	if o.runs {
+		return o.listRuns(ctx)
+	}
 	history, err := o.read(ctx)
 	if err != nil {
 		return err
@@ -72,13 +82,45 @@ func (o *kvHistory) run(ctx context.Context, key string) error {
 	for _, note := range o.notes(&history) {
 		fmt.Fprintln(o.Env.Stderr, printable.Line(note))
 	}
+	o.printRuns(o.Env.Stderr, &history)
+	return nil
+}
+
+// listRuns prints runs instead of changes.
+func (o *kvHistory) listRuns(ctx context.Context) error {
+	q := o.query
+	q.Limit, q.Runs = 1, min(cmp.Or(o.limit, api.MaxPageLimit), api.MaxPageLimit)
+	var history api.KVHistory
+	err := o.Call(ctx, func(ctx context.Context, c *api.Client) (err error) {
+		history, err = c.KVHistory(ctx, q)
+		return err
+	})
+	switch {
+	case err != nil:
+		return err
+	case history.Runs == nil:
+		return command.Refuse("the server is of a release that does not list runs", "Upgrade it, or list the changes without -runs.")
+	case o.json:
+		return command.PrintJSON(o.Env.Stdout, history.Runs)
+	}
+	for _, note := range o.omissions(&history, len(history.Runs) == 0) {
+		fmt.Fprintln(o.Env.Stderr, printable.Line(note))
+	}
+	if history.MoreRuns {
+		fmt.Fprintln(o.Env.Stderr, "There are older runs. Use -limit to list more.")
+	}
+	o.printRuns(o.Env.Stdout, &history)
+	o.printUndoOfAll(o.Env.Stdout, &history)
 	return nil
 }
 
 func (o *kvHistory) read(ctx context.Context) (all api.KVHistory, err error) {
 	err = o.Call(ctx, func(_ context.Context, c *api.Client) error {
 		for q := o.query; ; q.After = all.Next {
-			q.Limit, q.LatestDeletion = api.MaxPageLimit, q.After == ""
+			q.Limit, q.LatestDeletion, q.Runs = api.MaxPageLimit, false, 0
+			if q.After == "" {
+				q.LatestDeletion, q.Runs = true, shownRuns
+			}
 			if o.limit > 0 {
 				q.Limit = o.limit - len(all.Revisions)
 			}
@@ -87,7 +129,9 @@ func (o *kvHistory) read(ctx context.Context) (all api.KVHistory, err error) {
 				return err
 			}
 			page.Revisions = append(all.Revisions, page.Revisions...)
-			page.LatestDeletion = cmp.Or(all.LatestDeletion, page.LatestDeletion)
+			if q.After != "" {
+				page.LatestDeletion, page.Runs, page.MoreRuns = all.LatestDeletion, all.Runs, all.MoreRuns
+			}
 			all = page
 			if all.Next == "" || len(all.Revisions) == o.limit {
 				return nil
@@ -162,31 +206,52 @@ func describeKeys(r *api.KVRevision) string {
 	return fmt.Sprintf("%q (%s)", r.Key, command.Count(r.Removed, "key"))
 }
 
-// notes returns what the table does not show, and the next step.
-func (o *kvHistory) notes(h *api.KVHistory) (notes []string) {
+// omissions says why a list may lack changes.
+func (o *kvHistory) omissions(h *api.KVHistory, empty bool) []string {
+	start := "It starts at " + formatTime(h.Since) + "."
 	switch {
 	case h.Excluded:
 		return []string{"A setting excludes these keys from the history."}
 	case len(h.Gaps) > 0:
-		notes = append(notes, "Changes may be missing: "+strings.Join(h.Gaps, "; ")+".")
-	case len(h.Revisions) == 0 && !o.query.Recurse:
-		return []string{"The history has no change of this key. It starts at " + formatTime(h.Since) + ". For a prefix, use -recurse."}
-	case len(h.Revisions) == 0:
-		return []string{"The history has no change of these keys. It starts at " + formatTime(h.Since) + "."}
+		return []string{"Changes may be missing: " + strings.Join(h.Gaps, "; ") + "."}
+	case !empty:
+		return nil
+	case o.query.Accessor != "":
+		return []string{"The history has no such change by the token with that accessor ID. " + start}
+	case !o.query.Recurse:
+		return []string{"The history has no change of this key. " + start + " For a prefix, use -recurse."}
+	}
+	return []string{"The history has no change of these keys. " + start}
+}
+
+// notes returns what the table does not show, and the next steps apart from the undos of runs.
+func (o *kvHistory) notes(h *api.KVHistory) []string {
+	notes := o.omissions(h, len(h.Revisions) == 0)
+	if len(h.Revisions) == 0 {
+		return notes
 	}
 	if h.Next != "" {
 		notes = append(notes, "There are older changes. Use -limit to list more.")
 	}
+	if h.MoreRuns {
+		notes = append(notes, "There are older runs. Use -runs to list them.")
+	}
+	latest := &h.Revisions[0]
 	switch {
 	case !h.CanUndo:
 		return append(notes, o.restoreHint(h)...)
-	case h.LatestDeletion != nil:
+	case h.Runs == nil && o.query.Deletions && o.query.Accessor == "" && h.LatestDeletion != nil:
 		return append(notes, "To undo the latest deletion: "+undoCommand(*h.LatestDeletion))
-	case len(h.Revisions) > 0 && h.Revisions[0].Action == api.KVSet && h.Revisions[0].Before != nil && !h.Revisions[0].Before.Locked:
-		return append(notes, "To undo the latest change: "+api.ChangeAt(h.Revisions[0].Index).UndoCommand(o.Partition))
+	case h.Runs == nil:
+		return append(notes, "This server does not list runs. Pass the first and the last CHANGE of a mistake to holdfast kv undo, as FIRST-LAST.")
+	case latest.Action == api.KVSet && latest.Before != nil && !latest.Before.Locked && len(h.Runs) > 0 && repeatsKey(&h.Runs[0]):
+		return append(notes, "To undo only the latest change of this key: "+undoCommand(api.KVUndo{Change: api.ChangeAt(latest.Index), KVKeys: o.query.KVKeys}))
 	}
 	return notes
 }
+
+// repeatsKey reports whether a run in the history of one key has changed it more than once.
+func repeatsKey(r *api.KVRun) bool { return cmp.Or(r.Selected, &r.KVRunPart).Requests > 1 }
 
 // restoreHint returns the next step in a cluster that cannot undo a change yet.
 func (o *kvHistory) restoreHint(h *api.KVHistory) []string {

@@ -24,7 +24,8 @@ change, and is safe to repeat.
 
 holdfast kv history and holdfast events name the changes. An index is one command or transaction.
 FIRST-LAST is all writes in that range by the token that made FIRST or, without a token, by its
-address and node. FIRST-LAST:deletions is only those that deleted a key by name.
+address and node. FIRST-LAST:deletions is only those that deleted a key by name. If that is only a
+part of the token's run of changes, the diff says so, with the command for all of it.
 
 If the history lacks some earlier values, -from-snapshot or -from-backup supplies them, as they were
 at the time of that backup.
@@ -116,6 +117,9 @@ func printUndo(out io.Writer, u api.KVUndo, diff *api.KVDiff) {
 	}
 	if o.Unrecorded > 0 {
 		fmt.Fprintf(out, "Warning: the undo may be incomplete, because the history has %s. -from-backup takes such keys from a backup.\n", command.Count(o.Unrecorded, "gap"))
+	}
+	for _, warning := range runWarnings(diff.Run) {
+		fmt.Fprintln(out, warning)
 	}
 	if diff.Final {
 		fmt.Fprintln(out, "Warning: this undo is too large for the history to undo. To keep a way back, first run holdfast snapshot save.")

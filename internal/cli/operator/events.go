@@ -23,7 +23,7 @@ var eventsCommand = command.Command{
 	Synopsis: "Show what has happened in a cluster",
 	Usage:    "[options]",
 	Help: `Shows the cluster's timeline, the oldest event first: elections, outages, stalls, exits, repairs,
-findings of the status, membership, settings, ACL changes, restores, deletions of many keys,
+findings of the status, membership, settings, ACL changes, restores, changes of many keys,
 deregistrations, failed checks and lost locks. A change has its author and, if the history of keys
 has recorded it, the command that undoes it. It needs no leader. Events about keys, services and
 clients require a token that may read them. To fire a user event, see holdfast event.
@@ -39,6 +39,7 @@ clients require a token that may read them. To fire a user event, see holdfast e
 		flags.Func("kind", "show only these `kinds`, separated by commas: "+kindNames(), func(list string) error { return addKinds(&q, list) })
 		flags.StringVar(&q.Node, "node", "", "show only the events about this `node`")
 		flags.StringVar(&q.Subject, "subject", "", "show only the events about a key, prefix, service or setting that starts with this `text`")
+		flags.StringVar(&q.Accessor, "accessor-id", "", "show only what the token with this accessor `ID` has caused")
 		flags.IntVar(&q.Limit, "limit", api.DefaultTimelineLimit, "show at most this `number` of events, the newest")
 		show := command.Show(t, flags, func(ctx context.Context, c *api.Client) (api.Timeline, error) {
 			return c.Timeline(ctx, q)

@@ -23,38 +23,56 @@
   const sweeps = (revision) => ["delete-tree", "snapshot-restore", "restore"].includes(revision.Action);
   const deletes = (revision) => revision.Action.includes("delete");
 
+  const shownRuns = 5;
+  const undoLink = (text, u) => link(text, "undo", { change: u.Change, key: u.Key, recurse: u.Recurse, partition: u.Partition });
+  const caveats = (run) => present([
+    run?.Incomplete && "The history has lost changes of these keys, so the run may have had more.",
+    run?.Cut && "The client did not pause, so another of its runs directly precedes or follows this one.",
+  ]);
+  const partOf = (run) => run?.Selected && run.Undo && h("p", { class: "card message warn" }, `This is only a part of a run of ${run.Summary}. `, undoLink("Undo the whole run", run.Undo));
+
   views.history = (parameters) => {
     const scope = scopeOf(parameters), body = h("div"), facts = h("p", { class: "hint" });
-    const same = { ...scope, deletions: parameters.deletions };
+    const { deletions, accessor } = parameters, same = { ...scope, deletions, accessor };
     // In a prefix's history, a row restores only what it has changed.
     const target = (r) => scope.recurse && r.Key.length >= scope.key.length ? { ...scope, key: r.Key, recurse: sweeps(r) ? "true" : null } : scope;
     const change = (r) => {
       if (scope.recurse) return sweeps(r) ? [mono(r.Key || "all keys"), note(r.Removed < 0 ? "too large for the history" : plural(r.Removed ?? 0, "key"))] : link(r.Key, "history", target(r));
       return r.After || r.Before && (deletes(r) || sweeps(r)) ? diff(r.Before, r.After, r.Lines) : "The value is no longer in the history.";
     };
+    const token = (r) => r.Accessor ? link(r.Accessor, "history", { ...same, accessor: r.Accessor }) : mono("no token");
+    const by = (r) => [r.Description ? [r.Description, note(token(r))] : token(r), note(r.Address && "from " + r.Address), note(r.Node && "through " + r.Node)];
     const columns = {
       Time: (r) => h("time", { datetime: r.Time }, r.Time), Action: (r) => r.Action,
-      By: (r) => [r.Description ? [r.Description, note(r.Accessor)] : mono(r.Accessor || "no token"), note(r.Address && "from " + r.Address), note(r.Node && "through " + r.Node)],
-      Change: change,
+      By: by, Change: change,
     };
+    const runColumns = (canUndo) => ({
+      Start: (r) => instant(r.Start), Run: (r) => [r.Summary, caveats(r).map((text) => note(text))], By: by,
+      Undo: (r) => !canUndo ? "–" : [r.Undo ? undoLink("Undo this run", r.Undo) : "All its keys have changed since.",
+        note(r.Selected?.Undo && undoLink(`Undo only ${r.Selected.Summary}`, r.Selected.Undo))],
+    });
+    const runs = ({ Runs = [], MoreRuns, CanUndo }) => Runs.length > 0 && h("section", null, h("h2", null, "Runs"),
+      h("p", { class: "hint" }, "A run is the changes that one token has made without a pause of 5 seconds.", MoreRuns && " holdfast kv history -runs lists older ones."),
+      table(runColumns(CanUndo), Runs), h("h2", null, "Changes"));
     const undo = (r) => link(`Undo change ${r.Index}`, "undo", { change: r.Index, partition: scope.partition });
     const rewind = (r) => link("Restore to before this", "restore", { ...target(r), at: r.UndoAt });
-    const latest = (d) => h("p", null, link("Undo the latest deletion", "undo", { change: d.Change, key: d.Key, recurse: d.Recurse, partition: scope.partition }), ` (change ${d.Change})`);
+    const latest = (d) => h("p", null, undoLink("Undo the latest deletion", d), ` (change ${d.Change})`);
     const at = h("input", { required: true, autocomplete: "off", spellcheck: "false", placeholder: "10m" });
     const compare = (event) => {
       event.preventDefault();
       location.hash = route("restore", { ...scope, at: at.value.trim() });
     };
-    const filter = parameters.deletions ? link("All changes", "history", scope) : link("Only deletions", "history", { ...scope, deletions: "true" });
+    const filter = deletions ? link("All changes", "history", { ...scope, accessor }) : link("Only deletions", "history", { ...same, deletions: "true" });
+    const ofToken = accessor && [" · Only the token ", mono(accessor), " · ", link("All tokens", "history", { ...scope, deletions })];
     return {
       section: "keys", title: "History of " + nameOf(scope),
-      element: h("div", null, h("h1", null, "History of ", nameOf(scope)), h("p", null, back(scope), " · ", filter),
+      element: h("div", null, h("h1", null, "History of ", nameOf(scope)), h("p", null, back(scope), " · ", filter, ofToken),
         h("form", { class: "toolbar", onsubmit: compare }, field("Time with its zone, or how long ago", at), h("button", null, "Compare")), body, facts),
       async refresh() {
-        const query = { recurse: scope.recurse, partition: scope.partition, deletions: parameters.deletions, after: parameters.after, lines: "", "latest-deletion": "" };
+        const query = { recurse: scope.recurse, partition: scope.partition, deletions, accessor, after: parameters.after, lines: "", runs: parameters.after ? null : shownRuns, "latest-deletion": deletions };
         const { value, stale } = await readLatest(kvPath(scope.key, "kv-history"), query);
         const Undo = (r) => value.CanUndo && r.Action !== "snapshot-restore" ? undo(r) : rewind(r);
-        patch(body, value.LatestDeletion && latest(value.LatestDeletion), table({ ...columns, Undo }, value.Revisions,
+        patch(body, !value.Runs && value.LatestDeletion && latest(value.LatestDeletion), runs(value), table({ ...columns, Undo }, value.Revisions,
           value.Excluded ? "A setting excludes these keys from the history." : value.Gaps ? "The history is incomplete." : "No changes."));
         patch(facts, `The history starts at ${value.Since}. `, value.Gaps && `Changes may be missing: ${value.Gaps.join("; ")}. `,
           value.Next && link("Older changes", "history", { ...same, after: value.Next }));
@@ -116,6 +134,7 @@
           plan.Locked > 0 && ` A session holds ${plural(plan.Locked, "affected key")}. End it first, or omit its keys with holdfast kv restore -except-key.`,
           plan.WereLocked > 0 && " Locks are not restored.",
           plan.Final && ` This ${verb} is too large for the history to undo. To keep a way back, first save a snapshot.`),
+        partOf(plan.Run), ...caveats(plan.Run).map((text) => h("p", { class: "hint" }, text)),
         n > 0 && h("div", { class: "actions" }, button), message, omitted,
         table({ Key: (d) => mono(d.Key), "Will be": outcome, Change: (d) => diff(d.Current, d.Restored, d.Lines) }, shown, "No key would change."),
         more > 0 && h("p", { class: "hint" }, `${plural(more, "more key")} will be restored too. holdfast kv ${verb} -dry-run -json lists all.`),

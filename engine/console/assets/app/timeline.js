@@ -34,15 +34,15 @@
     ...(t.dropped ?? []).map((d) => `${plural(d.count, "event")} of the kind ${d.kind} gave way to newer ones.`),
   ].filter(Boolean);
 
-  views.timeline = ({ kind, node, subject }) => {
+  views.timeline = ({ kind, node, subject, accessor }) => {
     const list = new List("event", {
       Time: (e) => [time(e.at), lasted(e)],
-      Kind: (e) => link(e.kind, "timeline", { kind: e.kind, node, subject }),
-      Node: (e) => (e.node ? link(e.node, "timeline", { kind, node: e.node, subject }) : "–"),
+      Kind: (e) => link(e.kind, "timeline", { kind: e.kind, node, subject, accessor }),
+      Node: (e) => (e.node ? link(e.node, "timeline", { kind, node: e.node, subject, accessor }) : "–"),
       Event: (e) => [e.summary[0].toUpperCase() + e.summary.slice(1), e.detail ? ": " + e.detail : "", ".",
-        note(e.author && author(e.author)), note(e.span?.ongoing && e.remedy), note(undo(e))],
+        note(e.author && [author(e.author), " ", e.author.accessor && !accessor && link("All events of this token", "timeline", { accessor: e.author.accessor })]), note(e.span?.ongoing && e.remedy), note(undo(e))],
     }, (e) => [e.kind, e.node, e.summary, e.detail, e.author && author(e.author)].join(" "));
-    const selection = [kind && `of the kind ${kind}`, node && `about node ${node}`, subject && `about ${subject}`].filter(Boolean);
+    const selection = [kind && `of the kind ${kind}`, node && `about node ${node}`, subject && `about ${subject}`, accessor && `by the token ${accessor}`].filter(Boolean);
     const notes = h("div");
     return {
       section: "timeline", title: "Timeline", every: 3000,
@@ -50,7 +50,7 @@
         h("p", { class: "hint" }, selection.length > 0 ? [`Events ${selection.join(", ")}. `, link("Show all events", "timeline")] : "The newest event is first."),
         notes, list.element),
       async refresh() {
-        const { value, filtered } = await read("/v1/operator/events", { kind, node, subject, limit });
+        const { value, filtered } = await read("/v1/operator/events", { kind, node, subject, accessor, limit });
         patch(notes, caveats(value).map((text) => h("p", { class: "hint" }, text)));
         list.show(value.events.toReversed(), filtered);
       },

@@ -71,6 +71,8 @@ type Hooks struct {
 	AdmitRead func(q kv.Query) error
 	// WrapApply wraps the function that applies log entries on every server. It must not change the state or the results.
 	WrapApply func(next ApplyFunc) ApplyFunc
+	// Changed receives kv.StateMachine.Commands of an applied entry that has any, before Noticed. It must not block or retain them.
+	Changed func(Entry, []kv.Run)
 	// Noticed receives the notices of an applied entry that has any, also when the log is replayed. It must not block.
 	Noticed func(Entry, []kv.Notice)
 	// Restored is called after a raft snapshot has replaced the state.

@@ -39,9 +39,7 @@ func (f *fsm) Apply(log *raft.Log) any {
 		f.r.Fail(fmt.Errorf("applying log entry %d: %w", log.Index, err))
 		return err
 	}
-	if notices := f.r.machine.Notices(); len(notices) > 0 {
-		f.r.hooks.noticed(log, notices)
-	}
+	f.r.hooks.noticed(log, f.r.machine.Commands(), f.r.machine.Notices())
 	f.r.coalescer.complete(log.Data, results)
 	f.r.checkSettings()
 	return results

@@ -67,11 +67,15 @@ func (r *Replica) startHooks() {
 	}
 }
 
-func (h *hooks) noticed(log *raft.Log, notices []kv.Notice) {
+func (h *hooks) noticed(log *raft.Log, commands []kv.Run, notices []kv.Notice) {
 	replayed := log.Index <= h.startIndex && log.Term <= h.startTerm // a later leader may have replaced the end
+	entry := feature.Entry{Term: log.Term, Index: log.Index, At: log.AppendedAt, Replayed: replayed}
 	for i := range h.features {
-		if noticed := h.features[i].Noticed; noticed != nil {
-			noticed(feature.Entry{Term: log.Term, Index: log.Index, At: log.AppendedAt, Replayed: replayed}, notices)
+		if changed := h.features[i].Changed; changed != nil && len(commands) > 0 {
+			changed(entry, commands)
+		}
+		if noticed := h.features[i].Noticed; noticed != nil && len(notices) > 0 {
+			noticed(entry, notices)
 		}
 	}
 }

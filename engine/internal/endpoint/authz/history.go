@@ -28,6 +28,26 @@ func mayUseHistory(id *acl.Identity, keys kv.KeySpan, operator acl.Access) error
 	return cmp.Or(check(acl.Key, keys.Key, acl.Write), id.Check(acl.Operator, "", operator))
 }
 
+// scopeOfRuns returns the widest folder around keys whose history an identity may use, or else the keys themselves.
+func scopeOfRuns(id *acl.Identity, keys kv.KeySpan) kv.KeySpan {
+	for end := range len(keys.Key) + 1 {
+		folder := kv.KeySpan{Key: keys.Key[:end], Prefix: true}
+		if (end == 0 || keys.Key[end-1] == '/') && mayUseHistory(id, folder, acl.Read) == nil {
+			return folder
+		}
+	}
+	return keys
+}
+
+// ScopeOfRuns returns the kv.RunQuery.Scope for keys. It fails unless the caller may use their history.
+func (g *Guard) ScopeOfRuns(ctx context.Context, keys kv.KeySpan, c contract.Consistency) (kv.KeySpan, error) {
+	id, err := g.reader(ctx, c)
+	if err != nil {
+		return keys, err
+	}
+	return scopeOfRuns(id, keys), mayUseHistory(id, keys, acl.Read)
+}
+
 func forwardHistory(id *acl.Identity, f *forwarded) error {
 	operator := acl.Read
 	if f.Method == http.MethodDelete {

@@ -125,7 +125,7 @@ func mayReadEvent(id *acl.Identity, e *api.TimelineEvent, named bool) bool {
 		return id.May(acl.Operator, "", acl.Read)
 	case api.TimelineACL:
 		return id.May(acl.ACL, "", acl.Read)
-	case api.TimelineDeletion:
+	case api.TimelineDeletion, api.TimelineWrite:
 		return mayCountKeys(id, e.Subject)
 	case api.TimelineRestore:
 		return mayCountKeys(id, e.Subject) || e.Subject == "" && id.May(acl.Operator, "", acl.Read)

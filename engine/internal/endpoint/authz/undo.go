@@ -102,6 +102,18 @@ func (p *UndoPlanner) Plan(change api.ChangeID, pace kv.Pace) (kv.Plan, error) {
 	return plan, nil
 }
 
+// Run returns the run of a change, as far as the caller may know it, or nil. changed has the keys that its undo would change.
+func (p *UndoPlanner) Run(change api.ChangeID, changed kv.KeySpan, pace kv.Pace) *api.KVRun {
+	keys := p.keys
+	if mayUseHistory(p.id, keys, acl.Read) != nil { // the caller has selected no keys, and may write only some
+		keys = scopeOfRuns(p.id, changed)
+	}
+	if mayUseHistory(p.id, keys, acl.Read) != nil {
+		return nil
+	}
+	return p.history.RunOf(change, keys, scopeOfRuns(p.id, keys), pace)
+}
+
 // A Forecaster is the part of a history that reveals no earlier state.
 type Forecaster interface {
 	KeepsDeletion(prefix string, pace kv.Pace) bool

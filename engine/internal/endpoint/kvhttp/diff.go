@@ -59,7 +59,7 @@ func writeDiff(w http.ResponseWriter, r *http.Request, p *request.Params, makePl
 func pageOfPlan(plan *kv.Plan, page historyPage, after string, pace *pacer) api.KVDiff {
 	out := api.KVDiff{At: plan.At, Index: plan.Index, Differences: []api.KVDifference{}, Final: plan.Final}
 	if after == "" {
-		out.Omitted = omittedOf(plan)
+		out.Omitted, out.Run = omittedOf(plan), plan.Run
 	}
 	losses := historyPage{left: maxLaterLosses}
 	for _, d := range plan.Differences {

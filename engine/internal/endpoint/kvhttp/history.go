@@ -8,6 +8,7 @@ import (
 	"context"
 	"fmt"
 	"net/http"
+	"strconv"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -64,7 +65,10 @@ func (e *Endpoints) History(w http.ResponseWriter, r *http.Request, p *request.P
 		return err
 	}
 	query := r.URL.Query()
-	onlyDeletions := query.Has("deletions")
+	selection, err := e.parseSelection(r, p, keys)
+	if err != nil {
+		return err
+	}
 	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
 		out := api.KVHistory{Revisions: []api.KVRevision{}, Since: history.Usage().Start, Excluded: history.Excludes(keys)}
 		pace := pacer{work: work}
@@ -72,7 +76,8 @@ func (e *Endpoints) History(w http.ResponseWriter, r *http.Request, p *request.P
 		var last revisionPosition
 		for one := range history.Revisions(keys, pace.step) {
 			position := revisionPosition{one.Time.UnixMicro(), one.Seq}
-			if !position.follows(after) || onlyDeletions && !one.Action.Deletes() {
+			foreign := selection.Accessor != "" && one.Author.Accessor != selection.Accessor
+			if !position.follows(after) || foreign || selection.Deletions && !one.Action.Deletes() {
 				continue
 			}
 			if !page.takes(one.Keys.Key, one.Before, one.After) {
@@ -90,8 +95,29 @@ func (e *Endpoints) History(w http.ResponseWriter, r *http.Request, p *request.P
 		if query.Has("latest-deletion") {
 			out.LatestDeletion = latestDeletion(history, keys, p.Partition, pace.step)
 		}
+		if selection.Limit > 0 {
+			out.Runs, out.MoreRuns = history.Runs(selection, pace.step)
+		}
+		for i := range out.Runs {
+			e.completeRun(&out.Runs[i], p.Partition)
+		}
 		return out, cmp.Or(pace.err, work.Spend(page.bytes))
 	})
+}
+
+// parseSelection returns which changes a request selects. Its Limit is 0 unless the request asks for runs.
+func (e *Endpoints) parseSelection(r *http.Request, p *request.Params, keys kv.KeySpan) (q kv.RunQuery, err error) {
+	query := r.URL.Query()
+	q = kv.RunQuery{Keys: keys, Accessor: query.Get("accessor"), Deletions: query.Has("deletions")}
+	if !query.Has("runs") {
+		return q, nil
+	}
+	q.Limit, err = strconv.Atoi(query.Get("runs"))
+	if err != nil || q.Limit < 1 || q.Limit > api.MaxPageLimit {
+		return q, request.BadRequest("?runs must be a number from 1 to %d", api.MaxPageLimit)
+	}
+	q.Scope, err = e.guard.ScopeOfRuns(r.Context(), keys, p.Consistency())
+	return q, err
 }
 
 // getAt responds with one key as it was at a time.

@@ -39,6 +39,10 @@ func (e *Endpoints) Undo(w http.ResponseWriter, r *http.Request, p *request.Para
 	makePlan := func(pace kv.Pace) (kv.Plan, error) {
 		plan, err := undos.Plan(change, pace)
 		folder = folderOf(plan.Differences)
+		if err == nil && r.Method == http.MethodGet && p.After == "" {
+			plan.Run = undos.Run(change, kv.KeySpan{Key: folder, Prefix: true}, pace)
+			e.completeRun(plan.Run, p.Partition)
+		}
 		return plan, undoRefusal(change, undos.Index(), err)
 	}
 	if r.Method == http.MethodGet {
@@ -97,6 +101,19 @@ func (e *Endpoints) forecast(w http.ResponseWriter, r *http.Request, p *request.
 		return err
 	}
 	return request.WriteJSON(w, out, p.Pretty)
+}
+
+// completeRun prepares a run, which may be nil, for a response.
+func (e *Endpoints) completeRun(run *api.KVRun, partition string) {
+	if run == nil {
+		return
+	}
+	run.Description = e.guard.HideSecrets(run.Description)
+	for _, part := range []*api.KVRunPart{&run.KVRunPart, run.Selected} {
+		if part != nil && part.Undo != nil {
+			part.Undo.Partition = partition
+		}
+	}
 }
 
 // latestDeletion returns api.KVHistory.LatestDeletion.

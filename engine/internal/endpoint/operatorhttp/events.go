@@ -48,7 +48,7 @@ func (e *Endpoints) dropLostChanges(ctx context.Context, events []api.TimelineEv
 }
 
 func parseTimelineQuery(v url.Values) (q api.TimelineQuery, err error) {
-	q.Node, q.Subject = v.Get("node"), v.Get("subject")
+	q.Node, q.Subject, q.Accessor = v.Get("node"), v.Get("subject"), v.Get("accessor")
 	q.Exact = v.Has("exact") && v.Get("exact") != "false"
 	if q.Since, err = parseTime(v, "since"); err != nil {
 		return q, err

@@ -32,7 +32,7 @@ type inbox struct {
 		// Most sessions end without a lock, so their authors must not displace that of a deletion.
 		sessions, others []authorship
 		changed          bool
-		bursts           bursts
+		runs             runs
 	}
 }
 
@@ -65,7 +65,18 @@ type authorship struct {
 
 // Hooks returns the hooks to install in the replica of a partition.
 func (t *Timeline) Hooks(partition string) feature.Hooks {
-	return feature.Hooks{Noticed: func(entry feature.Entry, notices []kv.Notice) { t.inbox.add(partition, entry, notices) }}
+	return feature.Hooks{
+		Changed: func(entry feature.Entry, commands []kv.Run) { t.inbox.addCommands(partition, entry, commands) },
+		Noticed: func(entry feature.Entry, notices []kv.Notice) { t.inbox.add(partition, entry, notices) },
+	}
+}
+
+func (in *inbox) addCommands(partition string, entry feature.Entry, commands []kv.Run) {
+	in.mu.Lock()
+	defer in.mu.Unlock()
+	for i := range commands {
+		in.mu.runs.addCommand(partition, entry, commands[i])
+	}
 }
 
 func (in *inbox) add(partition string, entry feature.Entry, notices []kv.Notice) {
@@ -77,7 +88,7 @@ func (in *inbox) add(partition string, entry feature.Entry, notices []kv.Notice)
 	for i := range notices {
 		n := entryNotice{notices[i], partition, entry, i}
 		if n.ByKey {
-			in.mu.bursts.add(&n)
+			in.mu.runs.addDeletion(&n)
 			if n.Count == 1 {
 				continue
 			}
@@ -133,20 +144,23 @@ func (in *inbox) take(now time.Time) (queues map[api.TimelineKind]*queue, author
 	return queues, slices.Concat(in.mu.sessions, in.mu.others)
 }
 
-// takeBursts is bursts.take.
-func (in *inbox) takeBursts(now time.Time, final bool) (grown, ended []record) {
+// takeRuns is runs.take.
+func (in *inbox) takeRuns(now time.Time, final, read bool) (grown, ended []record) {
 	in.mu.Lock()
 	defer in.mu.Unlock()
-	return in.mu.bursts.take(now, final)
+	return in.mu.runs.take(now, final, read)
 }
 
 // drain moves the inbox into the set and the audit log.
-func (t *Timeline) drain() {
+func (t *Timeline) drain() { t.drainFor(false) }
+
+// drainFor is drain. For a reader, it also brings the events of ongoing runs up to date.
+func (t *Timeline) drainFor(reader bool) {
 	t.inbox.draining.Lock()
 	defer t.inbox.draining.Unlock()
 	now := time.Now()
 	queues, authors := t.inbox.take(now)
-	grown, records := t.inbox.takeBursts(now, t.hasExited())
+	grown, records := t.inbox.takeRuns(now, t.hasExited(), reader)
 	for kind, q := range queues {
 		records = append(records, q.records(limitOf(kind).total)...)
 	}

@@ -23,6 +23,7 @@ const (
 	actionDeleteTree = "kv.delete_tree"
 	actionDeleteKeys = "kv.delete_keys"
 	actionBurst      = "kv.delete_burst"
+	actionRun        = "kv.write_run"
 	actionsOfTokens  = "acl.token."
 )
 

@@ -10,7 +10,7 @@
 // Records come from three sources:
 //
 //   - Applied log entries (applied.go). All servers derive the same records, with the entry's time, so a replay adds nothing.
-//     Deletions of single keys are summed up (burst.go). The changes that clients have requested also go to the audit log
+//     Changes of keys are summed up as runs (runs.go). The changes that clients have requested also go to the audit log
 //     (audit.go). Below level 16, only the server that received a request knows its author, and adds that.
 //   - The server's own status, once per second (observe.go). Each finding of package health becomes a span.
 //   - The server's start, exit and repairs (timeline.go).

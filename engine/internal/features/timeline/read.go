@@ -19,7 +19,7 @@ const sameCondition = 10 * time.Second
 // Read returns the events that match a query and that visible accepts, after it has exchanged changes with the other servers.
 // visible may remove the author and the detail from its argument. Read needs neither a leader nor a disk.
 func (t *Timeline) Read(ctx context.Context, q api.TimelineQuery, visible func(*api.TimelineEvent) bool) api.Timeline {
-	t.drain()
+	t.drainFor(true)
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), t.cfg.ReadTimeout) // a client that leaves must not make servers look missing
 	defer cancel()
 	out := api.Timeline{Missing: t.exchangeAll(ctx, t.cfg.Peers(), reuse)}
@@ -40,7 +40,7 @@ func (t *Timeline) Read(ctx context.Context, q api.TimelineQuery, visible func(*
 		if e.Kind == api.TimelineSettings { // earlier releases have recorded secrets
 			e.Subject, e.Summary = t.cfg.HideSecrets(e.Subject), t.cfg.HideSecrets(e.Summary)
 		}
-		if matches(&q, &e) && visible(&e) {
+		if matches(&q, &e) && visible(&e) && q.SelectsAuthor(e.Author) { // visible may remove the author
 			out.Events = append(out.Events, e)
 		}
 	}
@@ -66,7 +66,7 @@ func (t *Timeline) runningLocked() []uint64 {
 func eventsOf(records []*record, running []uint64) []api.TimelineEvent {
 	type identity struct{ node, partition, subject, summary string }
 	slices.SortFunc(records, byTime)
-	records = withoutPartialBursts(records)
+	records = withoutPartialRuns(records)
 	events := make([]api.TimelineEvent, 0, len(records))
 	latest := map[identity]int{} // the position of the last span
 	for _, r := range records {
@@ -113,6 +113,6 @@ func matches(q *api.TimelineQuery, e *api.TimelineEvent) bool {
 	case q.Exact:
 		return e.Subject == q.Subject
 	}
-	ofPrefix := e.Kind == api.TimelineDeletion || e.Kind == api.TimelineRestore
+	ofPrefix := e.Kind == api.TimelineDeletion || e.Kind == api.TimelineWrite || e.Kind == api.TimelineRestore
 	return strings.HasPrefix(e.Subject, q.Subject) || ofPrefix && strings.HasPrefix(q.Subject, e.Subject)
 }

@@ -55,7 +55,7 @@ type topic struct {
 
 func (r *record) topic() topic {
 	switch {
-	case r.Action == actionBurst || r.Action == actionDeleteKeys: // routine for some clients, under any prefix
+	case r.Action == actionBurst || r.Action == actionDeleteKeys || r.Action == actionRun: // routine for some clients, under any prefix
 		by := cmp.Or(r.Author, &api.TimelineAuthor{})
 		address, _ := netip.ParseAddr(by.Address) // it may be absent
 		return topic{r.Action, r.Partition, kv.Author{Accessor: by.Accessor, Node: by.Node, Address: address}.Writer()}

@@ -16,7 +16,7 @@ type limit struct{ total, perTopic int }
 
 func limitOf(kind api.TimelineKind) limit {
 	switch kind {
-	case api.TimelineCheck, api.TimelineLock:
+	case api.TimelineCheck, api.TimelineLock, api.TimelineWrite:
 		return limit{1000, 10}
 	case api.TimelineACL:
 		return limit{1000, 100}

@@ -65,7 +65,9 @@ func (s *server) apply(cmds ...kv.Command) kv.Result {
 		s.t.Fatal(err)
 	}
 	s.index++
-	s.Hooks("default").Noticed(feature.Entry{Term: 1, Index: s.index, At: s.clock(), Replayed: s.replays}, s.state.Notices())
+	entry, hooks := feature.Entry{Term: 1, Index: s.index, At: s.clock(), Replayed: s.replays}, s.Hooks("default")
+	hooks.Changed(entry, s.state.Commands())
+	hooks.Noticed(entry, s.state.Notices())
 	return results[len(results)-1]
 }
 

@@ -39,6 +39,20 @@ func (l *Log) After(span Span, at uint64, pace Pace) []*Record {
 	return l.collect(span, pace, func(n *node) ([]*Record, bool) { return recordsAfter(n.records, at), n.newest > at })
 }
 
+// Select is After for the records that keep accepts. It sees the record of a batch, and not those for which that stands.
+func (l *Log) Select(span Span, at uint64, pace Pace, keep func(*Record) bool) []*Record {
+	var kept []*Record
+	return l.collect(span, pace, func(n *node) ([]*Record, bool) {
+		kept = kept[:0]
+		for _, r := range recordsAfter(n.records, at) {
+			if pace() && keep(r) {
+				kept = append(kept, r)
+			}
+		}
+		return kept, n.newest > at
+	})
+}
+
 // collect returns the records of a span that choose selects, oldest first. choose also reports whether to enter a node's children.
 func (l *Log) collect(span Span, pace Pace, choose func(*node) ([]*Record, bool)) []*Record {
 	var all []*Record

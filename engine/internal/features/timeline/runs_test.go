@@ -46,7 +46,7 @@ func TestBurstIsOneEventAndOneAuditLine(t *testing.T) {
 			s.remove(fmt.Sprint("other-", i), "jobs/done")
 			s.drain()
 		}
-		time.Sleep(2 * burstGap)
+		time.Sleep(2 * kv.RunPause)
 		s.drain()
 		transaction := api.ChangeAt(s.remove("loop", "tmp/a", "tmp/b/c"))
 		s.want(api.TimelineDeletion, `a burst of 30 requests deleted 30 keys under "app/"`, `a transaction deleted 2 keys under "tmp/"`)
@@ -59,19 +59,81 @@ func TestBurstIsOneEventAndOneAuditLine(t *testing.T) {
 	})
 }
 
+func (s *server) write(token string, keys ...string) uint64 {
+	var ops []kv.TxnOp
+	for _, key := range keys {
+		ops = append(ops, kv.TxnOp{Verb: kv.VerbSet, Key: key, Value: []byte(token)})
+	}
+	return s.apply(kv.Command{Op: kv.OpTxn, Value: kv.AppendTxn(nil, ops), Author: kv.Author{Accessor: token, Node: "a"}}).Index
+}
+
+func TestRunIsOneEventAndOneAuditLine(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		s := newServer(t, "", nil)
+		log := s.auditLog()
+		s.apply(kv.SetHistory(kv.HistoryPolicy{MaxBytes: 1 << 20, Room: math.MaxInt64}, time.Now(), time.Time{}))
+		s.write("owner", "app/a", "app/old/b")
+		deletion := s.apply(kv.Command{Op: kv.OpDeleteTree, Key: "app/old/", Author: kv.Author{Accessor: "ci", Node: "a"}})
+		change := api.ChangeAt(deletion.Index)
+		for i := range 10 {
+			time.Sleep(time.Second) // virtual time
+			change.Last = s.write("ci", "app/a", fmt.Sprint("app/", i))
+			s.write("heartbeat", "app/status")
+			s.drain()
+		}
+		s.want(api.TimelineWrite, `a run of 10 overwrites, 1 deletion and 10 creations under "app/" in 11 requests`)
+		time.Sleep(2 * kv.RunPause)
+		if got := s.read(api.TimelineWrite).Events[0].Change; got != change {
+			t.Errorf("the change is %v, want %v", got, change)
+		}
+		if text := log.String(); strings.Count(text, actionRun) != 1 {
+			t.Errorf("the audit log is:\n%s", text)
+		}
+		for name, c := range map[string]struct {
+			visible func(*api.TimelineEvent) bool
+			want    int
+		}{
+			"with authors":    {func(*api.TimelineEvent) bool { return true }, 2},
+			"without authors": {func(e *api.TimelineEvent) bool { e.Author = nil; return true }, 0},
+		} {
+			if got := s.Read(t.Context(), api.TimelineQuery{Accessor: "ci"}, c.visible).Events; len(got) != c.want {
+				t.Errorf("%s, the token has the events %+v", name, got)
+			}
+		}
+	})
+}
+
+func TestEndlessWriterHasOneEvent(t *testing.T) {
+	s := newServer(t, "", nil)
+	s.apply(kv.SetHistory(kv.HistoryPolicy{MaxBytes: 1 << 20, Room: math.MaxInt64}, time.Now(), time.Time{}))
+	start, before := epoch.Truncate(10*time.Minute), s.mu.set.revision
+	for i := range 2000 {
+		s.clock = func() time.Time { return start.Add(time.Duration(i) * time.Second) }
+		s.write("app", fmt.Sprint("status/", i%2))
+		s.drain()
+	}
+	if updates := s.mu.set.revision - before; updates > 10 {
+		t.Errorf("the event was updated %d times", updates)
+	}
+	s.want(api.TimelineWrite, `a run of 598 overwrites and 2 creations under "status/" in 600 requests`)
+	if e := s.read(api.TimelineWrite).Events[0]; !strings.Contains(e.Detail, "continued") {
+		t.Errorf("the event does not say that it is a part: %+v", e)
+	}
+}
+
 func TestServersAgreeOnAnEndlessBurst(t *testing.T) {
 	whole, restarted := newServer(t, "", nil), newServer(t, "", nil)
-	start := epoch.Truncate(burstPeriod)
+	start := epoch.Truncate(10 * time.Minute)
 	for i := range 900 {
 		for _, s := range []*server{whole, restarted} {
 			s.clock = func() time.Time { return start.Add(time.Duration(i) * time.Second) }
 			s.remove("queue", "k")
 		}
 		if i == 100 {
-			restarted.inbox.mu.bursts = bursts{}
+			restarted.inbox.mu.runs = runs{}
 		}
 	}
-	restarted.drain()
+	restarted.drainFor(true)
 	whole.mergeLocked(restarted.mu.set.since(0))
 	whole.want(api.TimelineDeletion, "a burst of 600 requests deleted 600 keys", "a burst of 300 requests deleted 300 keys")
 	if change := whole.read(api.TimelineDeletion).Events[0].Change; !change.IsZero() {
@@ -109,7 +171,7 @@ func TestTransactionInABurstIsAuditedDespiteASlowClock(t *testing.T) {
 	s := newServer(t, "", nil)
 	log := s.auditLog()
 	s.clock = func() time.Time { return time.Unix(1, 0) }
-	for range minBurst {
+	for range minRun {
 		s.remove("job", "k")
 	}
 	s.remove("job", "a", "b")

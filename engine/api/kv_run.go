@@ -1,0 +1,34 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package api
+
+import "time"
+
+// KVRunSize counts the requests of a run, and their changes. A key that was changed twice counts twice.
+type KVRunSize struct{ Requests, Created, Overwritten, Deleted int }
+
+// A KVRunPart is some or all changes of a run.
+type KVRunPart struct {
+	KVRunSize
+	// Summary describes them, as in `200 overwrites under "app/" in 4 requests`.
+	Summary string
+	// Undo takes them back. It is nil if all their keys have changed since.
+	Undo *KVUndo `json:",omitempty"`
+}
+
+// A KVRun is a series of changes by one token, at most 5 seconds apart. Without a token, the changes from one address through one
+// node count. If the caller may not write all keys, it has only the widest folder around the request that the caller may write.
+type KVRun struct {
+	KVRunPart
+	// Selected is the part that the request is about. It is nil if that is the whole run.
+	Selected   *KVRunPart `json:",omitempty"`
+	Start, End time.Time
+	// These are as in the KVRevision of its first change.
+	Accessor, Node       string
+	Description, Address string `json:",omitempty"`
+	// Incomplete means that the history has lost changes of its keys, which may have belonged to it.
+	Incomplete bool `json:",omitempty"`
+	// Cut means that its client did not pause for many minutes, so that a run directly precedes or follows it.
+	Cut bool `json:",omitempty"`
+}

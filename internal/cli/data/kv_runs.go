@@ -1,0 +1,84 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package data
+
+import (
+	"fmt"
+	"io"
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+)
+
+// shownRuns is how many runs follow a list of changes.
+const shownRuns = 3
+
+// printRuns lists runs with their undos. The latest comes last, so that the last line is the most likely next step.
+func (o *kvHistory) printRuns(out io.Writer, h *api.KVHistory) {
+	for i := range slices.Backward(h.Runs) {
+		r := &h.Runs[i]
+		author := api.TimelineAuthor{Accessor: r.Accessor, Description: r.Description, Address: r.Address, Node: r.Node}
+		printable.Fprintf(out, "%s  a run of %s, by %s\n", formatTime(r.Start), r.Summary, author)
+		for _, caveat := range caveatsOf(r) {
+			fmt.Fprintf(out, "    %s\n", caveat)
+		}
+		if h.CanUndo {
+			o.printUndos(out, r)
+		}
+	}
+}
+
+func (o *kvHistory) printUndos(out io.Writer, r *api.KVRun) {
+	part := r.Selected
+	if part != nil && part.Undo != nil {
+		printable.Fprintf(out, "    To undo only %s: %s\n", part.Summary, undoCommand(*part.Undo))
+	}
+	switch {
+	case part != nil && o.query.Deletions && part.Undo == nil:
+		fmt.Fprintln(out, "    The deleted keys exist again. Without -deletions, this command shows the undo of the whole run.")
+	case part != nil && o.query.Deletions:
+	case r.Undo == nil:
+		fmt.Fprintln(out, "    All its keys have changed since.")
+	default:
+		fmt.Fprintf(out, "    To undo this run: %s\n", undoCommand(*r.Undo))
+	}
+}
+
+// printUndoOfAll prints the one undo of several runs of a token, within the requested keys.
+func (o *kvHistory) printUndoOfAll(out io.Writer, h *api.KVHistory) {
+	all := api.KVUndo{KVKeys: o.query.KVKeys}
+	runs := 0
+	for i := range h.Runs { // the latest first
+		r := &h.Runs[i]
+		if r.Undo != nil {
+			all.Change = api.ChangeID{First: r.Undo.Change.First, Last: max(all.Change.Last, r.Undo.Change.Last)}
+			runs++
+		}
+	}
+	if runs > 1 && h.CanUndo && o.query.Accessor != "" && !o.query.Deletions {
+		fmt.Fprintf(out, "To undo all these runs: %s\n", undoCommand(all))
+	}
+}
+
+func caveatsOf(r *api.KVRun) (all []string) {
+	if r.Incomplete {
+		all = append(all, "The history has lost changes of these keys, so the run may have had more.")
+	}
+	if r.Cut {
+		all = append(all, "The client did not pause, so another of its runs directly precedes or follows this one.")
+	}
+	return all
+}
+
+// runWarnings says what the undo of a change leaves of its run, which is nil if the server has not reported it.
+func runWarnings(r *api.KVRun) (all []string) {
+	if r == nil {
+		return nil
+	}
+	if r.Selected != nil && r.Undo != nil {
+		all = append(all, printable.Line(fmt.Sprintf("This is only a part of a run of %s. For all of it, use %s", r.Summary, undoCommand(*r.Undo))))
+	}
+	return append(all, caveatsOf(r)...)
+}
