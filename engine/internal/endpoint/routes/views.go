@@ -14,7 +14,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 )
 
@@ -42,9 +41,7 @@ func (rt *Router) serveView(w http.ResponseWriter, r *http.Request, route *route
 	if denied != nil {
 		return denied
 	}
-	if lost, ok := errors.AsType[views.UnconfirmedError](err); ok { // the holder of a lock must not wait for a leader twice
-		r = r.WithContext(relay.WithUnserved(r.Context(), lost.Since))
-	}
+	r = r.WithContext(views.ForRelay(r.Context(), err))
 	rt.reader.Relay(w, rt.withRemainingWait(r, &p, time.Since(start)), &p, rt.cfg.Relay)
 	return nil
 }

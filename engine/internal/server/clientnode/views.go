@@ -4,19 +4,15 @@
 package clientnode
 
 import (
-	"context"
-	"io"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 )
 
 func (c *Client) newViews() *views.Store {
 	acls := &c.cfg.Restrictions.ACL
 	return views.New(views.Config{
-		Servers: viewServers{c.servers}, Logger: c.log.Named("views"), Window: c.cfg.RetryWindow, RequireDeny: acls.Deny, DenyWhenDown: acls.DenyWhenDown,
+		Servers: views.RelayServers{Members: c.servers}, Logger: c.log.Named("views"), Window: c.cfg.RetryWindow,
+		RequireDeny: acls.Deny, DenyWhenDown: acls.DenyWhenDown,
 	})
 }
 
@@ -29,18 +25,4 @@ func (c *Client) viewProblems(held *api.Views) []api.Problem {
 		What: "this node answers DNS queries and stale reads from outdated views", Why: "no server has updated them since it lost its servers",
 		Next: "Restore its connection to a server. Until then, its answers may have instances that no longer run",
 	}}
-}
-
-// viewServers implements views.Servers with the relay's choice and transport, which rejects abandoned servers.
-type viewServers struct{ *relay.Members }
-
-// Choose implements views.Servers.
-func (s viewServers) Choose(ctx context.Context) (string, bool) { return s.Relay.Current(ctx) }
-
-// Dial implements views.Servers.
-func (s viewServers) Dial(ctx context.Context, server string) (io.ReadWriteCloser, error) {
-	if s.Relay.Pushes(server) {
-		return viewproto.Open(ctx, s.Relay.Transport, server)
-	}
-	return viewproto.Dial(ctx, s.Relay.Transport, server)
 }

@@ -86,5 +86,5 @@ func (r read) awaitKeys(ctx context.Context, done func() bool) bool {
 	r.mu.keys.confirming++
 	defer func() { r.mu.keys.confirming-- }()
 	signal(r.send)
-	return r.await(ctx, patience, done)
+	return r.awaitServer(ctx, done)
 }

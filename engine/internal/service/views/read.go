@@ -6,24 +6,16 @@ package views
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 )
 
-const (
-	// patience is how long a read waits for a subscription or a barrier.
-	patience = 3 * time.Second
-	// syncPatience is how long a read in the mode Stale waits for its server.
-	syncPatience = time.Second
-)
-
 // ErrNoView means that no view can serve a read, which must be relayed to a server.
 var ErrNoView = errors.New("no view can serve the request")
 
-// UnconfirmedError is ErrNoView for a read in the mode Leader.
+// UnconfirmedError is ErrNoView for a blocking query, or for a read in the mode Leader.
 type UnconfirmedError struct {
 	// Since is when the read arrived, or when the node last had contact with a leader if that is later.
 	Since time.Time
@@ -79,13 +71,18 @@ type Result struct {
 // Read returns the state of a view. The error is contract.ErrNoLeader if the cluster has lost its leader during the wait of a
 // read in the mode Leader, and otherwise ErrNoView.
 func (s *Store) Read(ctx context.Context, q *Query) (Result, error) {
-	arrival := time.Now()
+	arrived := time.Now()
 	s.mu.Lock()
-	result, err := s.readLocked(ctx, q)
-	if q.Mode == Leader && errors.Is(err, ErrNoView) {
-		err = UnconfirmedError{slices.MaxFunc([]time.Time{arrival, s.mu.contact, s.mu.presumed}, time.Time.Compare)}
-	}
+	result, err := s.readLocked(ctx, q, arrived)
+	unserved := s.unservedLocked(arrived)
 	s.mu.Unlock()
+	switch {
+	case !errors.Is(err, ErrNoView):
+	case q.Mode == Leader && q.isWatch() && time.Since(unserved) >= s.window() && !s.cfg.Servers.Ready():
+		err = contract.ErrNoLeader
+	case q.Mode == Leader || q.isWatch():
+		err = UnconfirmedError{unserved}
+	}
 	unwatched := q.Existing && q.Topic.Kind.HasKeys() // most keys are not expected to have a view
 	if err == nil {
 		s.metrics.reads.Add(1)
@@ -99,11 +96,13 @@ func (s *Store) Read(ctx context.Context, q *Query) (Result, error) {
 type read struct {
 	*Store
 
+	query   *Query
 	view    *view
+	arrived time.Time
 	arrival uint64 // Store.mu.sent at its start: later pings were sent after it
 }
 
-func (s *Store) readLocked(ctx context.Context, q *Query) (Result, error) {
+func (s *Store) readLocked(ctx context.Context, q *Query, arrived time.Time) (Result, error) {
 	k := key{q.Topic, q.Secret}
 	v := s.mu.views[k]
 	if v == nil && !q.Existing {
@@ -114,9 +113,9 @@ func (s *Store) readLocked(ctx context.Context, q *Query) (Result, error) {
 	}
 	v.readers++
 	defer func() { v.readers, v.used = v.readers-1, time.Now() }()
-	r := read{s, v, s.mu.sent}
+	r := read{Store: s, query: q, view: v, arrived: arrived, arrival: s.mu.sent}
 	since := s.clockLocked()
-	if !r.await(ctx, patience, func() bool { return v.stream != nil && s.mu.synced > v.created }) {
+	if !r.awaitServer(ctx, r.canBegin) {
 		return Result{}, ErrNoView
 	}
 	waited, err := r.awaitChange(ctx, q)
@@ -157,6 +156,12 @@ func (s *Store) readLocked(ctx context.Context, q *Query) (Result, error) {
 	return result, nil
 }
 
+// canBegin reports whether the view is subscribed, and whether a watch that needs a leader has one.
+func (r read) canBegin() bool {
+	lacksLeader := r.query.Mode == Leader && r.query.isWatch() && closed(r.mu.noLeader)
+	return r.view.stream != nil && r.mu.synced > r.view.created && !lacksLeader
+}
+
 // result returns the present state of a view that has a stream.
 func (v *view) result() Result {
 	return Result{Content: v.stream.content, Meta: contract.LeaderMeta(v.stream.index), Policy: v.grant.Policy, Hidden: v.grant.Hidden}
@@ -189,33 +194,7 @@ func (r read) confirm(ctx context.Context) bool {
 	r.mu.confirming++
 	defer func() { r.mu.confirming-- }()
 	signal(r.send)
-	return r.await(ctx, patience, confirmed)
-}
-
-// await waits for updates until done returns true. It gives up if the view has ended, or if no server is reachable. It leaves
-// half of the time before the deadline of ctx for relaying the request.
-func (r read) await(ctx context.Context, limit time.Duration, done func() bool) bool {
-	if done() {
-		return true
-	}
-	if deadline, ok := ctx.Deadline(); ok {
-		limit = min(limit, time.Until(deadline)/2)
-	}
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	for over := false; !over && !done() && r.view.ended.IsZero() && r.reachableLocked(time.Now()); {
-		progress := r.mu.progress
-		r.mu.Unlock()
-		select {
-		case <-progress:
-		case <-timer.C:
-			over = true
-		case <-ctx.Done():
-			over = true
-		}
-		r.mu.Lock()
-	}
-	return done()
+	return r.awaitServer(ctx, confirmed)
 }
 
 // awaitChange performs the wait of a blocking query. It also returns if the token's permissions change which instances it sees.

@@ -6,7 +6,7 @@
 // it is discarded when it is no longer read (store.go).
 //
 // A view never moves back to an earlier state, because the node subscribes only at a server that has applied everything
-// that the views reflect. Whenever a view cannot serve a read, the caller relays the request to a server instead.
+// that the views reflect. If a view cannot serve a read in time (await.go), the caller relays the request to a server instead.
 //
 // Views are in memory only, and stay in use while no server is available.
 package views
@@ -119,7 +119,7 @@ type Store struct {
 		ping, barrier      bool                // the link is to send one now
 		barrierSoon        bool                // or in place of its next periodic ping
 		confirming         int                 // reads that wait for a barrier
-		watching           int                 // blocking reads that fail without a leader
+		watching           int                 // blocking reads that fail without a leader or a server
 		sent               uint64              // the number of the last ping or barrier
 		synced, confirmed  uint64              // the last ones that were acknowledged for all views
 		contact            time.Time           // when the views were last known to be as recent as the leader's state
@@ -474,7 +474,7 @@ func (s *Store) reachableLocked(now time.Time) bool {
 
 // checkContactLocked keeps noLeader up to date.
 func (s *Store) checkContactLocked(now time.Time) {
-	switch lost := min(now.Sub(s.mu.contact), now.Sub(s.mu.presumed)) > max(s.cfg.Window, minLeaderLoss); {
+	switch lost := min(now.Sub(s.mu.contact), now.Sub(s.mu.presumed)) > s.window(); {
 	case lost == closed(s.mu.noLeader):
 	case lost:
 		close(s.mu.noLeader)

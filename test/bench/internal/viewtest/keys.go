@@ -65,7 +65,7 @@ func StartKeyNode(cfg KeyConfig) *KeyNode {
 	if cfg.Stale {
 		n.mode = views.Stale
 	}
-	n.store = views.New(views.Config{Servers: relayServers{members}, Logger: log, Window: holdTimeout, Discard: true})
+	n.store = views.New(views.Config{Servers: views.RelayServers{Members: members}, Logger: log, Window: holdTimeout, Discard: true})
 	var wg sync.WaitGroup
 	wg.Go(func() { members.Run(ctx) })
 	wg.Go(func() { n.store.Run(ctx) })
@@ -91,6 +91,7 @@ func (n *KeyNode) Watch(ctx context.Context, key string, after uint64) (uint64, 
 		if !errors.Is(err, views.ErrNoView) {
 			return result.Meta.Index, err
 		}
+		ctx = views.ForRelay(ctx, err)
 	}
 	return n.relayed(ctx, "/v1/kv/"+key, after, n.mode)
 }
@@ -130,18 +131,6 @@ func (n *KeyNode) relayed(ctx context.Context, path string, after uint64, mode v
 		return 0, fmt.Errorf("%s: %s: %.200s", path, resp.Status, body)
 	}
 	return strconv.ParseUint(resp.Header.Get("X-Consul-Index"), 10, 64)
-}
-
-// relayServers implements views.Servers.
-type relayServers struct{ *relay.Members }
-
-func (s relayServers) Choose(ctx context.Context) (string, bool) { return s.Relay.Current(ctx) }
-
-func (s relayServers) Dial(ctx context.Context, server string) (io.ReadWriteCloser, error) {
-	if s.Relay.Pushes(server) {
-		return viewproto.Open(ctx, s.Relay.Transport, server)
-	}
-	return viewproto.Dial(ctx, s.Relay.Transport, server)
 }
 
 // A hostNetwork dials from one address.
