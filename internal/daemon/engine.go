@@ -150,6 +150,7 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	memory := memoryOf(c.Spec, memlimit.Detect(os.DirFS("/")))
 	addSpareProcessors(env)
 	go paceCollector(pacing, env, memory.Bytes)
+	go releaseWhenIdle(pacing)
 
 	p := process{
 		env: env, owner: owner, load: load, sinks: sinks, stalled: stalled, onLogStall: onLogStall, memory: memory, signals: signals,

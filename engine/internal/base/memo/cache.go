@@ -7,8 +7,8 @@
 // to the leader.
 //
 // Nothing is ever invalidated: a reader names the version that it has read, and receives only a value that was built for
-// that version. The package does not know about permissions, so the key must contain whatever they change. It starts no
-// goroutines and stores nothing on disk.
+// that version. The package does not know about permissions, so the key must contain whatever they change. Values that
+// nobody requests expire (expiry.go), and nothing is stored on disk.
 package memo
 
 import (
@@ -65,6 +65,9 @@ type Cache struct {
 		peak    int                 // the most that entries has held
 		used    list.List           // the entries with a value, most recently used first
 		bytes   int                 // the total size of those entries
+
+		sweeps   int
+		sweeping bool // the timer runs
 	}
 }
 
@@ -99,6 +102,9 @@ type entry struct {
 	value   any
 	version uint64
 	bytes   int
+
+	requests  int // for any version; it counts no further than 2
+	requested int // Cache.mu.sweeps at the last of them
 }
 
 // A flight is a build in progress. Its builder sets the other fields and then finishes it.
@@ -147,6 +153,7 @@ func (c *Cache) get(ctx context.Context, key entryKey, version uint64, build bui
 			c.mu.entries[key] = e
 			c.mu.peak = max(c.mu.peak, len(c.mu.entries))
 		}
+		e.requests, e.requested = min(e.requests+1, 2), c.mu.sweeps
 		if e.place != nil && e.version == version {
 			c.mu.used.MoveToFront(e.place)
 			value := e.value
@@ -212,6 +219,12 @@ func (c *Cache) complete(e *entry, version uint64, f *flight) {
 		oldest, _ := c.mu.used.Back().Value.(*entry)
 		c.evictLocked(oldest)
 	}
+	c.tidyLocked()
+}
+
+// tidyLocked follows each change of the retained values.
+func (c *Cache) tidyLocked() {
+	c.scheduleSweepLocked()
 	if len(c.mu.entries) < c.mu.peak/4 { // a map never shrinks, and only its present entries are counted
 		c.mu.entries = maps.Collect(maps.All(c.mu.entries))
 		c.mu.peak = len(c.mu.entries)

@@ -111,6 +111,36 @@ func TestMemoryIsBounded(t *testing.T) {
 	})
 }
 
+func TestValuesExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := New(Config{})
+		get := func(key string, version uint64) {
+			_, _ = Get(t.Context(), c, key, version, func(context.Context, int) (int, int, error) { return 1, 1000, nil })
+		}
+		expect := func(after time.Duration, entries int) {
+			t.Helper()
+			time.Sleep(after)
+			synctest.Wait()
+			c.mu.Lock()
+			defer c.mu.Unlock()
+			if len(c.mu.entries) != entries || c.mu.sweeping != (entries > 0) {
+				t.Fatalf("%d entries remain, want %d; the timer runs: %v", len(c.mu.entries), entries, c.mu.sweeping)
+			}
+		}
+		get("exported", 1)
+		get("popular", 1)
+		get("popular", 1)
+		get("watched", 1)
+		get("watched", 2)
+		expect(20*time.Second, 3)
+		expect(10*time.Second, 2)
+		expect(10*time.Minute, 2)
+		get("watched", 3)
+		expect(2*time.Minute, 1)
+		expect(10*time.Minute, 0)
+	})
+}
+
 func TestKeysAreUnambiguous(t *testing.T) {
 	keys := []string{Key(), Key(""), Key("", ""), Key("a", "b"), Key("ab"), Key("ab", ""), Key("a\x01b"), Key(Key("a", "b"))}
 	if distinct := slices.Compact(slices.Sorted(slices.Values(keys))); len(distinct) != len(keys) {
