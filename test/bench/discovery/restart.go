@@ -24,14 +24,10 @@ var (
 	newConnections = figure{"new connections per node", count}
 )
 
-const (
-	// quotaUsed is the share of its quota that the busiest server needs for the waiting fleet.
-	quotaUsed = 2.0 / 3
-	// minQuota keeps the start of a process from dominating the result, in CPUs.
-	minQuota = 0.1
-)
+// restartQuota is the quota of a server, in CPUs. It is fixed, so that a lower idle cost does not make the restart harder.
+const restartQuota = 0.25
 
-// keyWatchRestart kills all servers under a fleet, and starts them with a CPU quota that the fleet fitted.
+// keyWatchRestart kills all servers under a fleet, and starts them with a CPU quota.
 func keyWatchRestart(ctx context.Context, t *trial) error {
 	if err := cgroup.Check(); err != nil {
 		return fmt.Errorf("%w: it needs root: %w", errUnsupported, err)
@@ -41,13 +37,9 @@ func keyWatchRestart(ctx context.Context, t *trial) error {
 		if err != nil {
 			return err
 		}
-		cpus := minQuota
+		t.record(serverQuota, 1e3*restartQuota)
 		for _, n := range t.servers {
-			cpus = max(cpus, t.background[n].cpu/1e3/quotaUsed)
-		}
-		t.record(serverQuota, 1e3*cpus)
-		for _, n := range t.servers {
-			n.quota, err = cgroup.New(t.system.Name()+"-"+n.name, cpus)
+			n.quota, err = cgroup.New(t.system.Name()+"-"+n.name, restartQuota)
 			if err != nil {
 				return err
 			}
