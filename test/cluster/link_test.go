@@ -93,15 +93,19 @@ func (c *Cluster) meteredClient(polled bool) (*node.Client, *linkMeter) {
 func TestLinkOfAnIdleNode(t *testing.T) {
 	t.Parallel()
 	for name, tc := range map[string]struct {
-		polled      bool
-		least, most int64 // requests per minute
-	}{"pushed": {false, 6, 10}, "polled": {true, 60, 100}} {
+		polled, checked bool  // checked: a load balancer asks whether the node is ready
+		least, most     int64 // writes per minute, including pings
+	}{"pushed": {false, false, 1, 8}, "checked": {false, true, 6, 20}, "polled": {true, false, 60, 130}} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				c := New(t, Options{Configure: gossiping})
 				client, m := c.meteredClient(tc.polled)
-				if dials, requests := m.minute(t); dials > 0 || requests < tc.least || requests > tc.most {
-					t.Errorf("at rest: %d dials and %d requests", dials, requests)
+				c.expectResponse(client, "GET /v1/health/service/consul?index=1", "", http.StatusOK, "consul") // it leaves a view
+				if tc.checked && client.Ready() != nil {
+					t.Error("the node is not ready")
+				}
+				if dials, _ := m.minute(t); dials > 0 || m.writes.Load() < tc.least || m.writes.Load() > tc.most {
+					t.Errorf("at rest: %d dials and %d writes", dials, m.writes.Load())
 				}
 				c.Kill("a")
 				c.Kill("b")

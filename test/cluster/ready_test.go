@@ -234,6 +234,22 @@ func TestReadyImpliesWrite(t *testing.T) {
 	}
 }
 
+// Nobody asks whether the node is ready, so it does not test its path, and its server's keep-alives still arrive. The test fails if
+// the node ignores how many bytes they acknowledge.
+func TestLargeWriteLeavesAServerThatItDoesNotReach(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		s := newSite(t)
+		time.Sleep(135 * time.Second) // virtual; the node has just tested its path for the last time
+		dropsLarge(1500, "ga")(s)
+		start := time.Now()
+		s.expectResponse(s.g, "PUT /v1/kv/k?token=root", strings.Repeat("v", 4000), http.StatusOK, "true")
+		if took := time.Since(start); took > 6*time.Second {
+			t.Errorf("the write took %v", took)
+		}
+	})
+}
+
 // A tunnel replaces the link before a write that is already in flight times out.
 func TestLargeWriteTakesTunnel(t *testing.T) {
 	t.Parallel()

@@ -3,8 +3,8 @@
 
 // Package relay forwards HTTP API requests: from a client node to the servers of its cluster, and from a server to another datacenter.
 //
-// The relay has one verdict on each server (link.go). A server pushes its status (status.go), or else is polled (poll.go). Requests
-// move to another server when theirs becomes unresponsive, loses its leader or is no longer ready (choose.go, send.go), and one
+// The relay has one verdict on each server (link.go). A server pushes its status (status.go, keepalive.go), or else is polled (poll.go).
+// Requests move to another server when theirs becomes unresponsive, loses its leader or is no longer ready (choose.go, send.go), and one
 // dialer paces the attempts to connect (dialer.go). A write is sent again only if it has a number, by which the cluster applies it once.
 // Each client node prefers the servers in its own order, and returns to a preferred one that has recovered (spread.go).
 // A client node's requests, views and statuses share one connection, with flow control for each (transport.go, upgrade.go).
@@ -23,6 +23,7 @@ import (
 	"maps"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -64,6 +65,8 @@ type Relay struct {
 	// Metrics, if set, counts the requests.
 	Metrics *telemetry.Sink
 	Logger  hclog.Logger
+
+	readinessChecked atomic.Pointer[time.Time] // see NoteReadinessCheck
 
 	mu struct {
 		sync.Mutex

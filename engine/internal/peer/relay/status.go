@@ -18,17 +18,22 @@ import (
 )
 
 // A server pushes its status on one stream of a client node's connection, as one line of JSON per change. Between changes, any
-// byte on the connection confirms the status, and HTTP/2 sends a ping only if there is none (transport.go).
+// byte on the connection confirms the status, such as a keep-alive (keepalive.go).
 //
-// Pings are small, so they still pass if the path loses large packets. The server therefore ends the stream after StatusTime, and
-// both the next request and its response are padded.
+// Those are small, so they still pass if the path loses large packets. Requests find that out by themselves, but an idle node
+// would report that it is ready. The server therefore ends the stream after a while, and both the next request and its response
+// are padded. That is rare unless somebody asks whether the node is ready.
 
 const (
 	// StatusPath is served only on the streams of client nodes. Releases before 0.5.0 respond with 404.
 	StatusPath = "/_link/status"
-	// StatusTime is how long a stream of statuses lasts. Together with promptWithin, slowAfter and the wait of Relay.choose, it
+	// The query of StatusPath asks for keep-alives, and for a stream of longStatusTime. Release 0.5.0 ignores both.
+	keepAliveParameter, longParameter = "keep-alive", "long"
+	// statusTime is how long a stream of statuses lasts. Together with promptWithin, slowAfter and the wait of Relay.choose, it
 	// stays below the 15 seconds after which a ready client node must be able to write.
-	StatusTime = 9 * time.Second
+	statusTime = 9 * time.Second
+	// longStatusTime replaces it if nobody has asked for the node's readiness for that long.
+	longStatusTime = 2 * time.Minute
 	// silentAfter is how long nothing may arrive before a server counts as down. Requests leave a paused server within
 	// 4 seconds, and the rest of that time is for connecting to the next one.
 	silentAfter = 3500 * time.Millisecond
@@ -59,6 +64,48 @@ type Status struct {
 	// Policy is the default ACL policy, or empty if ACLs are disabled. ACLsSuspected replaces it as in SetACLsSuspected.
 	Policy        string `json:"policy,omitempty"`
 	ACLsSuspected bool   `json:"acls_suspected,omitempty"`
+
+	// Received is set in a keep-alive, which has no other field and does not change the status.
+	Received uint64 `json:"received,omitempty"`
+}
+
+// StatusTime returns how long the response to a request of StatusPath lasts.
+func StatusTime(r *http.Request) time.Duration {
+	if r.URL.Query().Has(longParameter) {
+		return longStatusTime
+	}
+	return statusTime
+}
+
+// A statusRequest says how a stream of statuses is requested.
+type statusRequest struct{ padded, long bool }
+
+func (q statusRequest) target() string {
+	if q.long {
+		return StatusPath + "?" + keepAliveParameter + "&" + longParameter
+	}
+	return StatusPath + "?" + keepAliveParameter
+}
+
+func (q statusRequest) lasts() time.Duration {
+	if q.long {
+		return longStatusTime
+	}
+	return statusTime
+}
+
+// NoteReadinessCheck makes the relay test its paths often, because somebody relies on the node's readiness. It does not block.
+func (r *Relay) NoteReadinessCheck() {
+	rested := r.readinessIsUnchecked()
+	r.readinessChecked.Store(new(time.Now()))
+	if rested {
+		r.Recheck()
+	}
+}
+
+func (r *Relay) readinessIsUnchecked() bool {
+	last := r.readinessChecked.Load()
+	return last == nil || time.Since(*last) >= longStatusTime
 }
 
 func (s *Status) health() health {
@@ -120,8 +167,8 @@ func (f *follower) receive() error {
 	defer cancel()
 	statuses := make(chan *Status) // never closed
 	ended := make(chan error, 1)   // never closed
-	padded := !f.resting
-	go func() { ended <- f.relay.requestStatuses(ctx, f.link.server, padded, statuses) }()
+	q := statusRequest{padded: !f.resting, long: f.relay.readinessIsUnchecked()}
+	go func() { ended <- f.relay.requestStatuses(ctx, f.link.server, q, statuses) }()
 
 	sent := time.Now()
 	var responded time.Time
@@ -138,7 +185,7 @@ func (f *follower) receive() error {
 				return errStopping
 			}
 			f.resting = !s.Ready
-			if s.Ready && !padded {
+			if s.Ready && !q.padded {
 				f.prompt = true
 				return nil
 			}
@@ -150,6 +197,10 @@ func (f *follower) receive() error {
 		case err := <-ended:
 			if responded.IsZero() || f.last.conn.Err() != nil {
 				return errors.Join(err, io.ErrUnexpectedEOF)
+			}
+			if errors.Is(err, errUnheard) { // the response to the next request shows when it hears the node again
+				f.last.health, f.last.pathErr = down, err
+				f.report(f.last)
 			}
 			f.prompt = err == nil && responded.Sub(sent) < promptWithin
 			return nil
@@ -163,7 +214,7 @@ func (f *follower) receive() error {
 				timer.Reset(slowAfter - probeTimeout)
 				continue
 			}
-			left := min(f.judgeSilence(), StatusTime+promptWithin-time.Since(responded))
+			left := min(f.judgeSilence(), q.lasts()+promptWithin-time.Since(responded))
 			if left <= 0 { // the response to the next request shows when the server is back
 				f.prompt = false
 				return nil
@@ -213,12 +264,15 @@ func (f *follower) judgeDelay(sent time.Time) {
 }
 
 // requestStatuses passes on the statuses of one stream.
-func (r *Relay) requestStatuses(ctx context.Context, server string, padded bool, to chan<- *Status) error {
-	req, err := http.NewRequestWithContext(ctx, http.MethodGet, r.probeURL(server, StatusPath), nil)
+func (r *Relay) requestStatuses(ctx context.Context, server string, q statusRequest, to chan<- *Status) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	ctx, carrier := WithCarrier(ctx)
+	req, err := http.NewRequestWithContext(ctx, http.MethodGet, r.probeURL(server, q.target()), nil)
 	if err != nil {
 		return err
 	}
-	if padded {
+	if q.padded {
 		req.Header.Set(paddingHeader, padding)
 	}
 	resp, err := r.Transport.RoundTrip(req)
@@ -226,25 +280,40 @@ func (r *Relay) requestStatuses(ctx context.Context, server string, padded bool,
 		return err
 	}
 	defer resp.Body.Close()
+	defer cancel() // Close would otherwise wait until the server has been told
+	conn := carrier.conn.Load()
+	if conn == nil {
+		return errNoStatus
+	}
+	conn.unheard.Store(false)
 	if resp.StatusCode != http.StatusOK {
 		return errNoStatus
 	}
-	return readStatuses(resp.Body, func(s *Status) {
-		select {
-		case to <- s:
-		case <-ctx.Done():
+	var last receipt
+	return readStatuses(resp.Body, func(s *Status) error {
+		if s.Received == 0 {
+			select {
+			case to <- s:
+			case <-ctx.Done():
+			}
+		} else if last.advance(receipt{received: s.Received, written: conn.written.Load(), at: time.Now()}) {
+			conn.unheard.Store(true)
+			return errUnheard
 		}
+		return nil
 	})
 }
 
-func readStatuses(from io.Reader, use func(*Status)) error {
+func readStatuses(from io.Reader, use func(*Status) error) error {
 	lines := bufio.NewScanner(from) // it limits the length of a line
 	for lines.Scan() {
 		s := new(Status)
 		if err := json.Unmarshal(lines.Bytes(), s); err != nil {
 			return err
 		}
-		use(s)
+		if err := use(s); err != nil {
+			return err
+		}
 	}
 	return lines.Err()
 }

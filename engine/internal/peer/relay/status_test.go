@@ -18,12 +18,13 @@ func FuzzStatuses(f *testing.F) {
 	f.Add([]byte(`{"ready":true,"has_leader":true,"peers":["a:1"],"policy":"deny","later":1}` + "\n" + `{"stopping":true}` + "\n"))
 	f.Add([]byte("null\n{"))
 	f.Fuzz(func(t *testing.T, stream []byte) {
-		_ = readStatuses(bytes.NewReader(stream), func(s *Status) {
+		_ = readStatuses(bytes.NewReader(stream), func(s *Status) error {
 			line, _ := json.Marshal(s)
-			_ = readStatuses(bytes.NewReader(line), func(again *Status) { // escapes can make the line too long
+			return readStatuses(bytes.NewReader(line), func(again *Status) error { // escapes can make the line too long
 				if diff := cmp.Diff(s, again, cmpopts.EquateEmpty()); diff != "" {
 					t.Error(diff)
 				}
+				return nil
 			})
 		})
 	})

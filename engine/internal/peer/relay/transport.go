@@ -11,7 +11,6 @@ import (
 	"net/http"
 	"net/http/httptrace"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
@@ -21,10 +20,6 @@ import (
 const (
 	// unusedAfter closes a link that no request has needed, and then its connection.
 	unusedAfter = 3 * time.Second
-	// pingAfter is the silence after which a keep-alive is sent. The server has the rest of silentAfter to respond.
-	pingAfter = 1900 * time.Millisecond
-	// pingTimeout closes a connection. Its server has long counted as down by then, but may only have been slow.
-	pingTimeout = 13 * time.Second
 	// offerInterval is how often a server that has declined streams is offered them again. It may have been upgraded.
 	offerInterval = 10 * time.Second
 	// retryInterval applies instead if that offer has failed, or if a server had no room.
@@ -48,32 +43,7 @@ type Transport struct {
 	}
 }
 
-// A connection carries streams, and records when a byte last arrived.
-type connection struct {
-	*http.ClientConn
-	opened time.Time
-	heard  atomic.Int64 // as a duration since opened
-}
-
 type connectionKey struct{}
-
-func (c *connection) silence() time.Duration {
-	return time.Since(c.opened) - time.Duration(c.heard.Load())
-}
-
-type heardConn struct {
-	net.Conn
-	owner *connection
-}
-
-// Read implements net.Conn.
-func (c heardConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	if n > 0 {
-		c.owner.heard.Store(int64(time.Since(c.owner.opened)))
-	}
-	return n, err
-}
 
 // An offer is one attempt to connect to a server, which all requests share, and then its result.
 type offer struct {
@@ -125,7 +95,7 @@ func NewTransport(ctx context.Context, dial func(ctx context.Context, address st
 				return nil, err
 			}
 			owner, _ := ctx.Value(connectionKey{}).(*connection) // connect has set it
-			return heardConn{conn, owner}, nil
+			return meteredConn{conn, owner}, nil
 		},
 		DisableCompression: true, IdleConnTimeout: unusedAfter,
 	}
@@ -155,6 +125,9 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	if trace := httptrace.ContextClientTrace(ctx); trace != nil && trace.GotConn != nil {
 		trace.GotConn(httptrace.GotConnInfo{Reused: true})
+	}
+	if carrier, ok := ctx.Value(carrierKey{}).(*Carrier); ok {
+		carrier.conn.Store(conn)
 	}
 	return conn.RoundTrip(shortenProbe(req))
 }

@@ -61,6 +61,7 @@ func (c *Client) Ready() error {
 	if c.taken.Load() != nil {
 		return errors.New("its name is in use by another node")
 	}
+	c.relay.NoteReadinessCheck()
 	if !c.servers.Ready() {
 		return errors.New("it cannot reach a server that is ready")
 	}

@@ -8,6 +8,7 @@ import (
 	"net"
 	"net/http"
 	"sync"
+	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -17,8 +18,16 @@ import (
 // A multiplexedConn is a client node's connection that carries streams. It is charged until it is closed.
 type multiplexedConn struct {
 	net.Conn
-	account *admission.Conn
-	release func()
+	account  *admission.Conn
+	release  func()
+	received atomic.Uint64
+}
+
+// Read implements net.Conn.
+func (c *multiplexedConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b)
+	c.received.Add(uint64(n))
+	return n, err
 }
 
 // Close implements net.Conn.
@@ -36,6 +45,7 @@ func (f *Frontend) withStreams(plain *http.Server, next http.Handler) http.Handl
 	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		offered, _ := unwrap(conn)
 		upgraded, _ := offered.(*multiplexedConn) // nothing else is offered
+		ctx = relay.WithReceived(ctx, &upgraded.received)
 		return admission.WithConn(peernet.ConnContext(ctx, conn), upgraded.account)
 	}
 	ln := peernet.NewListener(f.mux.Addr())
@@ -56,6 +66,6 @@ func (f *Frontend) withStreams(plain *http.Server, next http.Handler) http.Handl
 			panic(http.ErrAbortHandler) // the connection is broken
 		}
 		release := sync.OnceFunc(func() { f.conns.release(conn) })
-		ln.Offer(&multiplexedConn{conn, account, release}, peernet.Caller(r.Context()))
+		ln.Offer(&multiplexedConn{Conn: conn, account: account, release: release}, peernet.Caller(r.Context()))
 	})
 }

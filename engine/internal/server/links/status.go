@@ -20,6 +20,8 @@ const (
 	sampleInterval = 250 * time.Millisecond
 	// sampleTimeout is how long that may take before the server counts as not ready. It still answers pings if it is stuck.
 	sampleTimeout = 2 * time.Second
+	// The keep-alives share those wake-ups. Each serves one group of nodes, so that a whole fleet is never runnable ahead of raft.
+	groups = int(relay.KeepAliveInterval / sampleInterval)
 	// streamBytes is the memory of a stream and its handler.
 	streamBytes = 20 << 10
 )
@@ -46,7 +48,7 @@ func (h *handler) status() (s relay.Status) {
 	return s
 }
 
-// serveStatus sends the status, and then its changes for relay.StatusTime.
+// serveStatus sends the status, and then its changes and keep-alives for relay.StatusTime.
 func (h *handler) serveStatus(w http.ResponseWriter, r *http.Request) {
 	if r.Method != http.MethodGet || r.ContentLength != 0 {
 		http.Error(w, "the request must be a GET without a body", http.StatusBadRequest)
@@ -59,17 +61,26 @@ func (h *handler) serveStatus(w http.ResponseWriter, r *http.Request) {
 		return
 	}
 	defer holding.Release()
-	defer h.board.join()()
-	end := time.NewTimer(relay.StatusTime)
+	group, leave := h.board.join()
+	defer leave()
+	keepAlive := relay.KeepAliveFor(r)
+	end := time.NewTimer(relay.StatusTime(r))
 	defer end.Stop()
 	w.Header().Set("Content-Type", "application/jsonl")
-	for h.cfg.Draining.Err() == nil {
+	for sent := ""; h.cfg.Draining.Err() == nil; {
 		line, changed := h.board.read()
-		if line != "" {
+		if line != sent {
 			send(w, line)
+			sent = line
+		}
+		var turn <-chan struct{}
+		if keepAlive != nil && sent != "" {
+			turn = h.board.nextTurn(group)
 		}
 		select {
 		case <-changed:
+		case <-turn:
+			send(w, encode(keepAlive()))
 		case <-h.cfg.Draining.Done():
 		case <-end.C:
 			return
@@ -87,7 +98,7 @@ func send(w http.ResponseWriter, line string) {
 }
 
 func encode(s relay.Status) string {
-	line, _ := json.Marshal(s) // strings and booleans only
+	line, _ := json.Marshal(s) // strings, booleans and integers only
 	return string(line) + "\n"
 }
 
@@ -101,20 +112,25 @@ type board struct {
 		line    string        // empty until the goroutine's first sample
 		changed chan struct{} // closed and replaced with line
 		stop    chan struct{} // closed when the last reader leaves
+
+		joined int                   // how many readers ever have
+		turns  [groups]chan struct{} // each is closed and removed when its group's keep-alives are due
 	}
 }
 
-func (b *board) join() (leave func()) {
+// join returns the group of a new reader.
+func (b *board) join() (group int, leave func()) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.mu.readers++
+	b.mu.joined++
 	if b.mu.readers == 1 {
 		b.mu.line = ""
 		b.mu.changed = make(chan struct{})
 		b.mu.stop = make(chan struct{})
 		go b.run(b.mu.stop)
 	}
-	return func() {
+	return b.mu.joined % groups, func() {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.mu.readers--
@@ -130,6 +146,25 @@ func (b *board) read() (line string, changed <-chan struct{}) {
 	return b.mu.line, b.mu.changed
 }
 
+// nextTurn returns a channel that is closed when the next keep-alives of a group are due.
+func (b *board) nextTurn(group int) <-chan struct{} {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if b.mu.turns[group] == nil {
+		b.mu.turns[group] = make(chan struct{})
+	}
+	return b.mu.turns[group]
+}
+
+func (b *board) giveTurn(group int) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	if turn := b.mu.turns[group]; turn != nil {
+		close(turn)
+		b.mu.turns[group] = nil
+	}
+}
+
 func (b *board) run(stop chan struct{}) {
 	post := func(s relay.Status) {
 		line := encode(s)
@@ -141,7 +176,8 @@ func (b *board) run(stop chan struct{}) {
 			b.mu.changed = make(chan struct{})
 		}
 	}
-	for {
+	for group := 0; ; group = (group + 1) % groups {
+		b.giveTurn(group)
 		stuck := time.AfterFunc(sampleTimeout, func() { post(relay.Status{}) })
 		s := b.sample()
 		stuck.Stop()

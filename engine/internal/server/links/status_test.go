@@ -33,7 +33,8 @@ func TestBoard(t *testing.T) {
 				t.Errorf("the status is %q, want %s", got, want)
 			}
 		}
-		leaveFirst, leaveSecond := b.join(), b.join()
+		_, leaveFirst := b.join()
+		_, leaveSecond := b.join()
 		expect(10*sampleInterval, `{"ready":true}`)
 		if n := samples.Load(); n != 11 {
 			t.Errorf("two readers caused %d samples in ten intervals", n)

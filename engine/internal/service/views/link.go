@@ -88,6 +88,7 @@ type link struct {
 
 	server   string
 	conn     io.ReadWriteCloser
+	carrier  *relay.Carrier
 	rested   time.Time    // when the sender last omitted a ping
 	received atomic.Int64 // when bytes last arrived or a ping was omitted, as a duration since Store.epoch
 
@@ -106,7 +107,9 @@ func (l *link) run(ctx context.Context) (err error) {
 	if l.server == "" {
 		return errNoServer
 	}
-	if l.conn, err = s.cfg.Servers.Dial(ctx, l.server); err != nil {
+	var dial context.Context
+	dial, l.carrier = relay.WithCarrier(ctx)
+	if l.conn, err = s.cfg.Servers.Dial(dial, l.server); err != nil {
 		return err
 	}
 	l.received.Store(int64(time.Since(s.epoch)))
@@ -164,8 +167,9 @@ func (l *link) sendRequests(ctx context.Context) error {
 			return ctx.Err()
 		}
 		ready := periodic && s.cfg.Servers.Ready()
+		alive := ready && l.carrier.Alive()
 		s.mu.Lock()
-		if ready && l.restLocked() {
+		if ready && l.restLocked(alive) {
 			periodic = false
 		}
 		requests := s.mu.requests
@@ -194,15 +198,19 @@ func (l *link) sendRequests(ctx context.Context) error {
 }
 
 // restLocked reports whether a periodic ping can be omitted, and records that. Servers send changes without being asked, so
-// such a ping only bounds the age of the views and detects a silent failure.
-func (l *link) restLocked() bool {
+// such a ping only bounds the age of the views and detects a silent failure. alive means that the relay's keep-alives do the latter.
+func (l *link) restLocked(alive bool) bool {
 	s, now := l.store, time.Now()
+	rest := restInterval
+	if alive && now.Sub(s.mu.cachedRead) >= idleTime {
+		rest = longRest
+	}
 	if s.cfg.DenyWhenDown || s.mu.server == "" || s.mu.barrierSoon || s.mu.synced != s.mu.sent || !s.mu.knownLeader ||
-		now.Sub(s.mu.contact) >= restInterval-tick/2 {
+		now.Sub(s.mu.contact) >= rest-tick/2 {
 		return false
 	}
-	// A silent failure can have started at any time of the rest. Counting the whole rest as a loss of the leader would fail
-	// waiting reads during an election, and counting none of it would fail them too late.
+	// A silent failure can have started at any time of the last restInterval. Counting all of that as a loss of the leader would
+	// fail waiting reads during an election, and counting none of it would fail them too late.
 	l.rested, s.mu.heard, s.mu.presumed = now, now, now.Add(-restInterval/2)
 	l.received.Store(int64(now.Sub(s.epoch)))
 	return true

@@ -111,6 +111,9 @@ func (s *Store) readLocked(ctx context.Context, q *Query, arrived time.Time) (Re
 	if v == nil {
 		return Result{}, ErrNoView
 	}
+	if q.Mode == Cached {
+		s.mu.cachedRead = arrived
+	}
 	v.readers++
 	defer func() { v.readers, v.used = v.readers-1, time.Now() }()
 	r := read{Store: s, query: q, view: v, arrived: arrived, arrival: s.mu.sent}

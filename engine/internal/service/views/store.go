@@ -34,6 +34,9 @@ const (
 	tick = time.Second
 	// restInterval is the interval of pings while nothing suggests a failure.
 	restInterval = 5 * time.Second
+	// longRest replaces it while keep-alives show that the connection works, and no read depends on the age of the views. A
+	// server closes a link after 30 seconds without a ping.
+	longRest = 25 * time.Second
 	// silentAfter is how long a server may be silent before reads no longer wait for it.
 	silentAfter = 3 * time.Second
 	// minLeaderLoss is the least time without a leader after which waiting reads of the default mode fail, as at a server.
@@ -124,6 +127,7 @@ type Store struct {
 		synced, confirmed  uint64              // the last ones that were acknowledged for all views
 		contact            time.Time           // when the views were last known to be as recent as the leader's state
 		presumed           time.Time           // replaces an earlier contact as the start of a loss of the leader
+		cachedRead         time.Time           // the last read in the mode Cached, which reports the age without a ping
 		knownLeader        bool
 		progress, noLeader chan struct{} // closed and replaced after each update; closed while contact is too old
 	}
