@@ -188,6 +188,34 @@ func (c muteConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
+// A single watch sends nothing while it waits, and its server's keep-alives still arrive. The first case fails if a view rests
+// longer although it is watched, and the second if the relay then accepts keep-alives.
+func TestCutOffIdleWatchFailsInTime(t *testing.T) {
+	t.Parallel()
+	for name, mode := range map[string]string{"from a view": "", "relayed": "&consistent"} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) { cfg.Gossip = &node.Gossip{} }})
+				c.Put("a", "lock", "")
+				for phase := range 4 {
+					name := fmt.Sprint("web", phase)
+					network := &muteNetwork{Network: &view{net: c.net, node: name}}
+					web := c.clientOn(network, name, "a")
+					index := c.awaitView(web, "/v1/kv/lock?index=1&wait=1ms", "lock").index()
+					quiet := 3*time.Second + time.Duration(phase)*1300*time.Millisecond
+					cut := time.Now().Add(quiet)
+					time.AfterFunc(quiet, func() { network.muted.Store(true) })
+					r := c.read(web, "/v1/kv/lock?wait=1m&index="+index+mode)
+					if took := time.Since(cut); r.body != httpapi.ErrNoLeader.Error() || took > 10*time.Second {
+						t.Errorf("cut after %v: %q after %v", quiet, r.body, took)
+					}
+					c.stopClient(web)
+				}
+			})
+		})
+	}
+}
+
 // The holder of a lock learns of a silent partition within 10 seconds, whenever its wait ends and the node has last sent a ping.
 func TestCutOffWatchesFailInTime(t *testing.T) {
 	if testing.Short() {

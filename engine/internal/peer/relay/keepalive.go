@@ -16,7 +16,8 @@ import (
 // answering their pings. A node pings only if a keep-alive is late, or if its server is of a release that sends none.
 //
 // A keep-alive says how many bytes the server has received on the connection. The node's own requests therefore test the other
-// direction, with packets of their real size.
+// direction, with packets of their real size. An application's blocking query sends nothing, but must fail in time if the node is
+// cut off, because it may watch a lock. While one is relayed, the node therefore asks for no keep-alives, and pings.
 
 const (
 	// KeepAliveInterval is just below pingAfter.
@@ -100,6 +101,11 @@ func WithCarrier(ctx context.Context) (context.Context, *Carrier) {
 func (c *Carrier) Alive() bool {
 	conn := c.conn.Load()
 	return conn != nil && conn.silence() < silentAfter && conn.Err() == nil
+}
+
+func (c *Carrier) unheard() bool {
+	conn := c.conn.Load()
+	return conn != nil && conn.unheard.Load()
 }
 
 type receivedKey struct{}

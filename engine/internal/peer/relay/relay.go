@@ -23,7 +23,6 @@ import (
 	"maps"
 	"net/http"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -66,7 +65,8 @@ type Relay struct {
 	Metrics *telemetry.Sink
 	Logger  hclog.Logger
 
-	readinessChecked atomic.Pointer[time.Time] // see NoteReadinessCheck
+	largePackets demand // for frequent tests of them
+	pings        demand // for pings instead of keep-alives
 
 	mu struct {
 		sync.Mutex

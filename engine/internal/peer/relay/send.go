@@ -155,6 +155,7 @@ type attempt struct {
 	server   string
 	declined []string
 	sent     time.Time
+	carrier  *Carrier
 
 	connected atomic.Bool // the server may have received the request
 	streaming atomic.Bool // the caller has the response, so the request can no longer move
@@ -164,6 +165,7 @@ type attempt struct {
 // run returns the response and, unless that is a stream, a copy of its body.
 func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 	ctx, abandon := context.WithCancelCause(ctx)
+	ctx, a.carrier = WithCarrier(ctx)
 	unlink := context.AfterFunc(a.relay.Context, func() { abandon(nil) })
 	watchdog := time.AfterFunc(watchAfter, func() { abandon(a.watch(ctx)) })
 	finish := func() {
@@ -205,6 +207,9 @@ func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 // watch returns why the attempt is to be abandoned, or nil when it is complete. It wakes only for a change or a deadline.
 func (a *attempt) watch(ctx context.Context) error {
 	defer a.relay.keep(a.server)()
+	if a.req.blocking && !a.req.stale && isUrgent(ctx) {
+		defer a.relay.require(&a.relay.pings)()
+	}
 	for ctx.Err() == nil {
 		changed := a.relay.Changed()
 		wait, err := a.judge(isUrgent(ctx))
@@ -237,6 +242,9 @@ func (a *attempt) judge(urgent bool) (wait time.Duration, _ error) {
 	}
 	if wait <= 0 {
 		return 0, errors.New("it did not respond in time")
+	}
+	if h == ready && waiting && req.repeatable && a.carrier.unheard() { // another connection to the server works
+		return 0, errUnheard
 	}
 	if h == ready {
 		return wait, nil

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/url"
 	"slices"
 	"strings"
 	"time"
@@ -78,13 +79,17 @@ func StatusTime(r *http.Request) time.Duration {
 }
 
 // A statusRequest says how a stream of statuses is requested.
-type statusRequest struct{ padded, long bool }
+type statusRequest struct{ padded, keepAlive, long bool }
 
 func (q statusRequest) target() string {
-	if q.long {
-		return StatusPath + "?" + keepAliveParameter + "&" + longParameter
+	query := url.Values{}
+	if q.keepAlive {
+		query.Set(keepAliveParameter, "1")
 	}
-	return StatusPath + "?" + keepAliveParameter
+	if q.long {
+		query.Set(longParameter, "1")
+	}
+	return strings.TrimSuffix(StatusPath+"?"+query.Encode(), "?")
 }
 
 func (q statusRequest) lasts() time.Duration {
@@ -92,20 +97,6 @@ func (q statusRequest) lasts() time.Duration {
 		return longStatusTime
 	}
 	return statusTime
-}
-
-// NoteReadinessCheck makes the relay test its paths often, because somebody relies on the node's readiness. It does not block.
-func (r *Relay) NoteReadinessCheck() {
-	rested := r.readinessIsUnchecked()
-	r.readinessChecked.Store(new(time.Now()))
-	if rested {
-		r.Recheck()
-	}
-}
-
-func (r *Relay) readinessIsUnchecked() bool {
-	last := r.readinessChecked.Load()
-	return last == nil || time.Since(*last) >= longStatusTime
 }
 
 func (s *Status) health() health {
@@ -167,7 +158,7 @@ func (f *follower) receive() error {
 	defer cancel()
 	statuses := make(chan *Status) // never closed
 	ended := make(chan error, 1)   // never closed
-	q := statusRequest{padded: !f.resting, long: f.relay.readinessIsUnchecked()}
+	q := statusRequest{padded: !f.resting, keepAlive: !f.relay.pings.exists(), long: !f.relay.largePackets.exists()}
 	go func() { ended <- f.relay.requestStatuses(ctx, f.link.server, q, statuses) }()
 
 	sent := time.Now()

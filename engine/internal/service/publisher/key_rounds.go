@@ -15,7 +15,7 @@ import (
 const (
 	// leaderGrace is how long changes wait for the leader's confirmation. Stale reads do not need it.
 	leaderGrace = 200 * time.Millisecond
-	// maxKeyLag is how long a round waits for this server to catch up. Client nodes relay their requests by then.
+	// maxKeyLag is how long a round waits for this server to catch up. Client nodes then relay their reads, or ask again.
 	maxKeyLag = 3 * time.Second
 )
 

@@ -41,6 +41,9 @@ func (r read) awaitServer(ctx context.Context, done func() bool) bool {
 	defer func() { r.mu.watching-- }()
 	inOutage := closed(r.mu.noLeader)
 	left := r.window() - time.Since(r.unservedLocked(r.arrived))
+	if rest := max(time.Until(r.query.Until), patience); rest < left && r.serverIsReady() {
+		left = rest
+	}
 	r.awaitUpdates(ctx, left, r.query.Stop, done)
 	// The servers may have returned just before that deadline. A watch that began before the outage gets no more time, because the
 	// holder of a lock relies on its failure.

@@ -173,7 +173,9 @@ func (l *link) sendRequests(ctx context.Context) error {
 			periodic = false
 		}
 		requests := s.mu.requests
-		barrier := s.mu.barrier || periodic && (s.mu.barrierSoon || s.mu.server == "")
+		// A server does not repeat a barrier that has failed, so the node does while a read waits for one.
+		barrier := s.mu.barrier || periodic && (s.mu.barrierSoon || s.mu.confirming > 0 || s.mu.server == "")
+		keyBarrier := s.mu.keys.barrier || periodic && s.mu.keys.confirming > 0
 		// A barrier replaces the periodic ping, unless the last one shows that the server waits for a leader.
 		if s.mu.ping || periodic && (!barrier || lastBarrier > s.mu.confirmed) {
 			requests = append(requests, viewproto.Request{Op: viewproto.Ping, ID: s.numberLocked()})
@@ -182,7 +184,7 @@ func (l *link) sendRequests(ctx context.Context) error {
 			lastBarrier, s.mu.barrierSoon = s.numberLocked(), false
 			requests = append(requests, viewproto.Request{Op: viewproto.Barrier, ID: lastBarrier})
 		}
-		if s.mu.keys.served && (s.mu.keys.barrier || (barrier && s.mu.server == "")) {
+		if s.mu.keys.served && (keyBarrier || (barrier && s.mu.server == "")) {
 			requests = append(requests, viewproto.Request{Op: viewproto.KeyBarrier, ID: s.numberLocked()})
 		}
 		s.mu.keys.barrier = false
@@ -202,11 +204,12 @@ func (l *link) sendRequests(ctx context.Context) error {
 func (l *link) restLocked(alive bool) bool {
 	s, now := l.store, time.Now()
 	rest := restInterval
-	if alive && now.Sub(s.mu.cachedRead) >= idleTime {
+	if alive && s.mu.watching == 0 && now.Sub(s.mu.cachedRead) >= idleTime {
 		rest = longRest
 	}
-	if s.cfg.DenyWhenDown || s.mu.server == "" || s.mu.barrierSoon || s.mu.synced != s.mu.sent || !s.mu.knownLeader ||
-		now.Sub(s.mu.contact) >= rest-tick/2 {
+	awaited := s.mu.barrierSoon || s.mu.confirming > 0 || s.mu.keys.confirming > 0 || s.mu.synced != s.mu.sent
+	leaderless := !s.mu.knownLeader || closed(s.mu.noLeader)
+	if s.cfg.DenyWhenDown || s.mu.server == "" || awaited || leaderless || now.Sub(s.mu.contact) >= rest-tick/2 {
 		return false
 	}
 	// A silent failure can have started at any time of the last restInterval. Counting all of that as a loss of the leader would

@@ -34,8 +34,8 @@ const (
 	tick = time.Second
 	// restInterval is the interval of pings while nothing suggests a failure.
 	restInterval = 5 * time.Second
-	// longRest replaces it while keep-alives show that the connection works, and no read depends on the age of the views. A
-	// server closes a link after 30 seconds without a ping.
+	// longRest replaces it while keep-alives show that the connection works, no read reports the age of the views, and
+	// none must fail in time if the node is cut off. A server closes a link after 30 seconds without a ping.
 	longRest = 25 * time.Second
 	// silentAfter is how long a server may be silent before reads no longer wait for it.
 	silentAfter = 3 * time.Second
