@@ -363,6 +363,7 @@ testvm-gce: build deps-vm deps-containers terraform ## as root: examples/gce on 
 .PHONY: monitoring
 monitoring: $(BIN)/promtool ## alert rules and dashboard against promtool, which is built once
 	PROMTOOL=$(BIN)/promtool $(GO) test -count=1 -timeout 15m ./examples/monitoring/...
+	PROMTOOL=$(BIN)/promtool $(GO) test -count=1 -timeout 15m -run '$(call suite,monitoring,./test/cluster)' ./test/cluster
 
 # Without service discovery, which is most of it.
 $(BIN)/promtool: tools/promtool/go.mod tools/promtool/go.sum

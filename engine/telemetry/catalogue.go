@@ -41,6 +41,12 @@ var (
 )
 
 var catalogue = []Description{
+	// The status (engine/internal/features/clusterstatus).
+	{"health.available", "gauge", nil, "1 while this server sees a leader that can commit in every partition."},
+	{"health.finding.info", "gauge", []string{"kind", "severity", "variant", "about", "summary", "remedy"}, "1 for each current finding, with the texts of the status. It is not pushed."},
+	{"health.findings", "gauge", []string{"kind", "severity", "variant", "about"}, "Findings about this node or the whole cluster. For those about a server that does not respond, about has its name."},
+	{"health.healthy", "gauge", nil, "1 while the status is healthy. A client node judges only itself."},
+
 	// Divergence detection (engine/internal/consensus/statehash).
 	{"consistency.hash.duration", "sample", perPartition, "Time to hash the partition's data, in ms."},
 	{"consistency.hash.index", "gauge", perPartition, "Raft index at which this server last hashed its data."},

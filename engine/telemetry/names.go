@@ -5,6 +5,7 @@ package telemetry
 
 import (
 	"cmp"
+	"context"
 	"strings"
 )
 
@@ -23,6 +24,9 @@ type Names struct {
 	ExcludeOthers bool
 	// OmitHostname omits the host name from the runtime gauges of the JSON format, and from all gauges that are pushed.
 	OmitHostname bool
+	// Computed, unless it is nil, adds gauges that are too expensive to keep current, or whose series come and go. It is called
+	// whenever the metrics are served or pushed. Once its context is done, it must return what it has.
+	Computed func(context.Context) []Reading
 }
 
 // of returns the name under which a metric is served, and whether it is.

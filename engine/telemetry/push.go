@@ -122,7 +122,7 @@ func (p *pusher) key(prefix []string, m *Series) ([]string, bool) {
 }
 
 func (p *pusher) sendGauges(s *Sink) {
-	for _, m := range s.all() {
+	for _, m := range append(s.all(), s.computedToPush(&p.names)...) {
 		if key, ok := p.key(p.gaugePrefix, m); ok && m.kind == gauge {
 			m.mu.Lock()
 			value := m.mu.value

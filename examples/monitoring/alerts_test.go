@@ -14,7 +14,7 @@ import (
 // The scrape configuration adds targetLabels to every series. The engine adds engineLabels to some.
 var (
 	targetLabels = []string{"cluster", "node", "instance"}
-	engineLabels = []string{"partition", "store", "sink", "certificate"}
+	engineLabels = []string{"partition", "store", "sink", "kind", "severity"}
 )
 
 var (
@@ -40,7 +40,7 @@ func TestAlerts(t *testing.T) {
 			t.Errorf("alert %q: name is a duplicate or does not start with Holdfast", r.Alert)
 		}
 		seen[r.Alert] = true
-		if s := r.Labels["severity"]; s != "critical" && s != "warning" {
+		if s, fixed := r.Labels["severity"]; fixed && s != "critical" && s != "warning" {
 			t.Errorf("%s: severity %q", r.Alert, s)
 		}
 		if r.Annotations["summary"] == "" || r.Annotations["description"] == "" {
@@ -52,7 +52,7 @@ func TestAlerts(t *testing.T) {
 		if !strings.Contains(string(runbook), "\n## "+r.Alert+"\n") {
 			t.Errorf("%s: RUNBOOK.md has no section", r.Alert)
 		}
-		if !strings.Contains(string(tests), `alertname="`+r.Alert+`"`) {
+		if !r.selectsFindings() && !strings.Contains(string(tests), `alertname="`+r.Alert+`"`) {
 			t.Errorf("%s: rules_test.yml does not test that it fires", r.Alert)
 		}
 		labels := slices.Concat(targetLabels, engineLabels)
@@ -70,6 +70,27 @@ func TestAlerts(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(?m)^## (Holdfast\w+)$`).FindAllSubmatch(runbook, -1) {
 		if !seen[string(m[1])] {
 			t.Errorf("RUNBOOK.md explains %s, which is not an alert", m[1])
+		}
+	}
+}
+
+// released are the names of the alerts of 0.5.0, by their severity. Routes and silences refer to both.
+var released = map[string]string{
+	"critical": `LogOnSecondary PrimaryHung ServerLostWithDisk JournalFilling DataDiskRunningOut SideDiskRunningOut QuorumAtRisk QuorumLost
+		NoLeader NotReady DiskFull DataQuotaExceeded ClientsTurnedAway CertificateExpired ReplicasDiffer FileCorrupt LogCorrupt
+		LogDiverged`,
+	"warning": `SecondaryInUse FailoverFlapping SideUnhealthy SideNotArmed SideDiskFull ProgramNotLocked FsyncSlow NodeDown LinkFailing Elections
+		LeaderContactSlow RequestsFailing DNSFailing ChecksCritical DiskFilling DataQuotaFilling PrefixQuotaFilling CertificateEnding
+		BackupOld BackupFailing CorruptionFound LogLinesDropped`,
+}
+
+func TestReleasedAlertsRemain(t *testing.T) {
+	rules := readRules(t)
+	for severity, names := range released {
+		for name := range strings.FieldsSeq(names) {
+			if !slices.ContainsFunc(rules, func(r rule) bool { return r.Alert == "Holdfast"+name && r.Labels["severity"] == severity }) {
+				t.Errorf("there is no alert Holdfast%s with the severity %s", name, severity)
+			}
 		}
 	}
 }

@@ -9,6 +9,7 @@ package monitoring
 import (
 	"encoding/json"
 	"os"
+	"strings"
 	"testing"
 
 	"go.yaml.in/yaml/v3"
@@ -21,6 +22,11 @@ type rule struct {
 	For         string            `yaml:"for,omitempty"`
 	Labels      map[string]string `yaml:"labels"`
 	Annotations map[string]string `yaml:"annotations"`
+}
+
+// selectsFindings reports whether the tests of the alert are in findings_test.go, and not in rules_test.yml.
+func (r rule) selectsFindings() bool {
+	return strings.Contains(r.Annotations["description"], "health_finding_info")
 }
 
 type ruleGroup struct {

@@ -11,7 +11,7 @@ import (
 	"go/token"
 	"io/fs"
 	"maps"
-	"net/http/httptest"
+	"net/http"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -144,20 +144,23 @@ func exportedByCluster(t *testing.T) map[string]bool {
 		c.Put(node, "key", "value of "+node)
 	}
 	c.Stop(leader)
-	c.LeaderOther("default", leader)
+	survivor := c.Node(c.LeaderOther("default", leader))
 	names := map[string]bool{}
 	// A leader checks its followers twice per 500 ms lease, and raft reports the saturation of its loops once per
 	// second.
-	cluster.Eventually(t, "raft's own metrics", func() error {
-		w := httptest.NewRecorder()
-		telemetry.Process().Prometheus().ServeHTTP(w, httptest.NewRequest("GET", "/", nil))
-		lines := bufio.NewScanner(w.Body)
+	cluster.Eventually(t, "the late metrics", func() error {
+		response, err := http.Get("http://" + survivor.HTTPAddr() + "/v1/agent/metrics?format=prometheus")
+		if err != nil {
+			return err
+		}
+		defer response.Body.Close()
+		lines := bufio.NewScanner(response.Body)
 		for lines.Scan() {
 			if name := regexp.MustCompile(`^[a-zA-Z_:][\w:]*`).FindString(lines.Text()); name != "" {
 				names[name] = true
 			}
 		}
-		for _, late := range []string{"raft_leader_lastContact_sum", "raft_thread_main_saturation_sum"} {
+		for _, late := range []string{"raft_leader_lastContact_sum", "raft_thread_main_saturation_sum", "health_findings"} {
 			if !names[late] {
 				return fmt.Errorf("%s is missing", late)
 			}

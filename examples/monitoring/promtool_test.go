@@ -60,10 +60,13 @@ func TestPromtoolDashboard(t *testing.T) {
 	}
 }
 
-// TestEveryAlertMatters disables each alert, and separately removes its "for" duration, and expects rules_test.yml to
-// fail.
+// TestEveryAlertMatters disables each alert that has a query of its own, and separately removes its "for" duration, and expects
+// rules_test.yml to fail.
 func TestEveryAlertMatters(t *testing.T) {
 	for i, r := range readRules(t) {
+		if r.selectsFindings() {
+			continue
+		}
 		mutations := map[string]func(*rule){"never fires": func(r *rule) { r.Expr = "vector(0) > 1" }}
 		if r.For != "" {
 			mutations["does not wait"] = func(r *rule) { r.For = "" }

@@ -1,175 +1,505 @@
 # Alerts for holdfast clusters. Severities: critical pages an operator, warning can
-# wait for working hours. RUNBOOK.md has a section for each alert. rules_test.yml
-# tests when each one fires; `make monitoring` runs it. `make generate` writes the
-# descriptions from texts_test.go, with the remedies of the engine's findings.
+# wait for working hours. RUNBOOK.md has a section for each alert.
 #
-# Samples are in milliseconds and have a sum and a count, but no quantiles, so these
-# rules compare means over five minutes.
+# "make generate" writes this file from internal/alerts, and "make monitoring" tests it.
 groups:
-  - name: holdfast-failover
+  # The problems that holdfast status reports. Each description has the status's own remedy.
+  - name: holdfast-findings
     rules:
+      - alert: HoldfastFinding
+        expr: |-
+          max without (variant) (health_findings{job='holdfast',severity!='notice'} > 0
+            unless health_findings{job='holdfast',about='',kind='failed_over',variant=~'|hanging'}
+            unless health_findings{job='holdfast',about='',kind='disk_hung'}
+            unless health_findings{job='holdfast',about='',kind='failed_over',variant='hanging'}
+            unless health_findings{job='holdfast',kind='lost_with_faulty_disk'}
+            unless health_findings{job='holdfast',about='',kind='side_disk_unhealthy'}
+            unless health_findings{job='holdfast',about='',kind='failover_off',variant='bad_side'}
+            unless health_findings{job='holdfast',about='',kind='failover_off',variant=''}
+            unless health_findings{job='holdfast',about='',kind='side_disk_full',severity='critical',variant=''}
+            unless health_findings{job='holdfast',about='',kind='side_disk_full',severity='warning'}
+            unless health_findings{job='holdfast',about='',kind='disk_full',variant='running_out'}
+            unless health_findings{job='holdfast',about='',kind='side_disk_full',severity='critical'}
+            unless health_findings{job='holdfast',about='',kind='program_not_locked'}
+            unless health_findings{job='holdfast',kind='unreachable'}
+            unless health_findings{job='holdfast',kind='no_leader'}
+            unless health_findings{job='holdfast',about='',kind=~'not_ready|cut_off|no_leader|no_progress|partition_failed|quarantined|lost_writes'}
+            unless health_findings{job='holdfast',about='',kind='joining',variant='unready'}
+            unless health_findings{job='holdfast',about='',kind='lagging',variant='unready'}
+            unless health_findings{job='holdfast',about='',kind=~'link_failed|partial_partition'}
+            unless health_findings{job='holdfast',about='',kind='disk_full',variant=''}
+            unless health_findings{job='holdfast',about='',kind='data_quota',severity='warning'}
+            unless health_findings{job='holdfast',about='',kind='data_quota',severity='critical'}
+            unless health_findings{job='holdfast',kind='prefix_quota'}
+            unless health_findings{job='holdfast',about='',kind='certificate'}
+            unless health_findings{job='holdfast',about='',kind='certificate',severity='critical'}
+            unless health_findings{job='holdfast',kind='backup',variant='overdue'}
+            unless health_findings{job='holdfast',about='',kind='backup',variant=''}
+            unless health_findings{job='holdfast',kind=~'diverged|lost_writes'}
+            unless health_findings{job='holdfast',about='',kind='file_corrupt'}
+            unless health_findings{job='holdfast',about='',kind='log_corrupt',variant=''}
+            unless health_findings{job='holdfast',about='',kind='log_corrupt',variant='received'})
+        for: 2m
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the status reports {{ $labels.kind }}"
+          description: >-
+            A finding has degraded the status for two minutes. The alert has its kind and its severity as labels.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,kind=%[3]q,severity=%[4]q})" $labels.cluster $labels.node $labels.kind $labels.severity | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            `holdfast status` shows the cause and its remedy.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastfinding
+
       - alert: HoldfastLogOnSecondary
-        expr: >-
-          storage_wal_failover_active{job="holdfast"} == 1
-          unless ignoring (state) storage_condition{job="holdfast",state="slow"} == 1
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='failed_over',variant=~'|hanging'}) > 0
         for: 1m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the log of store {{ $labels.store }} has been on its side disk for over a minute"
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a log has been on its side disk for over a minute"
           description: >-
-            A log has been on its side disk for over a minute, and its data disk does not keep up. No write is lost. Check the data disk. The log
-            returns to it automatically once it is healthy. Until then, keep the engine running and the side disk attached.
+            A log has been on its side disk for over a minute, and its data disk does not keep up. No write is lost.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='failed_over',variant=~'|hanging'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Check the data disk. The log returns to it automatically once it is healthy. Until then, keep the engine running and the side disk
+            attached.
+            {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastlogonsecondary
 
       - alert: HoldfastPrimaryHung
-        expr: storage_wal_failover_primary_hung{job="holdfast"} / 1e9 > 5
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='disk_hung'}
+            or health_findings{job='holdfast',about='',kind='failed_over',variant='hanging'}) > 0
+        for: 5s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the disk of store {{ $labels.store }} has not responded for {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a data disk does not respond"
           description: >-
-            One operation on the data disk has been pending for over 5 s. An engine cannot start while that lasts. With a side disk, the finding is
-            failed_over. Check the data disk. Do not restart the engine, which cannot start without it. It answers DNS and stale reads, and resumes
-            once the disk responds. After storage.max_sync_duration it exits if the other servers can serve without it, or if storage.max_sync_exit is
-            always.
+            Operations on the data disk have not returned for over 5 s. An engine cannot start while that lasts.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='disk_hung'} or health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='failed_over',variant='hanging'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Check the data disk. Do not restart the engine, which cannot start without it. It answers DNS and stale reads, and resumes once the disk
+            responds. After storage.max_sync_duration it exits if the other servers can serve without it, or if storage.max_sync_exit is always.
+            {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastprimaryhung
 
       - alert: HoldfastServerLostWithDisk
-        expr: max by (cluster) (peer_departures{job="holdfast"}) > 0
+        expr: |-
+          max by (cluster) (health_findings{job='holdfast',kind='lost_with_faulty_disk'}) > 0
         for: 30s
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.cluster }}: a server stopped responding while its disk was faulty"
           description: >-
-            A server reported a stalled, full or damaged store, and then stopped responding. Its own alerts have resolved. An engine may exit if its
-            disk accepts no write for storage.max_sync_duration. Check that disk and the engine's log.
+            A server reported a stalled, full or damaged store, and then stopped responding. Its own alerts have resolved.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,kind='lost_with_faulty_disk'})" $labels.cluster | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            An engine may exit if its disk accepts no write for storage.max_sync_duration. Check that disk and the engine's log.
+            {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastserverlostwithdisk
 
-      - alert: HoldfastSecondaryInUse
-        expr: increase(storage_wal_failover_secondary_duration{job="holdfast"}[5m]) / 1e9 > 0
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: {{ $value | humanizeDuration }} of the last five minutes on the side disk of store {{ $labels.store }}"
-          description: >-
-            A log failed over in the last five minutes. No write was lost. Occasional stalls are normal for network disks. Check the data disk. The
-            log returns to it automatically once it is healthy. Until then, keep the engine running and the side disk attached.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastsecondaryinuse
-
-      - alert: HoldfastFailoverFlapping
-        expr: increase(storage_wal_failover_switch_count{job="holdfast"}[15m]) > 6
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the log of store {{ $labels.store }} switched {{ $value | humanize }} times in 15 minutes"
-          description: >-
-            A disk stalled more than three times in 15 minutes. Each stall delays some writes by tens of milliseconds. Look for a periodic cause, such
-            as an IOPS or burst limit, a backup or another workload. If writes regularly take more than 100 ms, use a faster disk. A higher
-            storage.wal_failover.unhealthy_op_threshold only hides the stalls.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastfailoverflapping
-
-      # The side disk series exist only while failover is enabled.
       - alert: HoldfastSideUnhealthy
-        expr: storage_wal_failover_side_healthy{job="holdfast"} == 0
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='side_disk_unhealthy'}
+            or health_findings{job='holdfast',about='',kind='failover_off',variant='bad_side'}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the side disk of store {{ $labels.store }} is unhealthy"
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a side disk is unhealthy"
           description: >-
             The side disk is full, read-only, stalled or missing, so the log cannot fail over. Writes continue. After a crash, the engine may need
-            that disk to start. Check that disk. If the data disk hangs too, writes on this node are blocked.
+            that disk to start.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='side_disk_unhealthy'} or health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='failover_off',variant='bad_side'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Check that disk. If the data disk hangs too, writes on this node are blocked.
+            {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastsideunhealthy
 
       - alert: HoldfastSideNotArmed
-        expr: storage_wal_failover_side_armed{job="holdfast"} == 0 unless storage_wal_failover_side_healthy{job="holdfast"} == 0
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='failover_off',variant=''}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the side disk of store {{ $labels.store }} is not armed"
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a side disk is not armed"
           description: >-
             The side disk is healthy, but the log would not fail over. Usually, storage.wal_failover.unhealthy_op_threshold exceeds
-            storage.max_sync_duration. `holdfast status` shows the cause and its remedy.
+            storage.max_sync_duration.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='failover_off',variant=''})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            `holdfast status` shows the cause and its remedy.
+            {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastsidenotarmed
 
       - alert: HoldfastJournalFilling
-        expr: storage_wal_failover_journal_bytes{job="holdfast"} / (storage_wal_failover_journal_budget_bytes{job="holdfast"} > 0) > 0.8
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='side_disk_full',severity='critical',variant=''}) > 0
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the journal of store {{ $labels.store }} is {{ $value | humanizePercentage }} full"
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the journal on a side disk is almost full"
           description: >-
-            The data disk is stalled, and the writes that the side disk holds for it near their limit. Fewer writes gain time. Check the data disk.
-            Once the side disk is full, this server acknowledges no writes until the data disk responds.
+            The data disk is stalled, and the writes that the side disk holds for it near their limit. Fewer writes gain time.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='side_disk_full',severity='critical',variant=''})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Check the data disk. Once the side disk is full, this server acknowledges no writes until the data disk responds.
+            {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastjournalfilling
 
       - alert: HoldfastSideDiskFull
-        expr: storage_wal_failover_side_full{job="holdfast"} == 1
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='side_disk_full',severity='warning'}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the side disk of store {{ $labels.store }} has too little free space"
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a side disk has too little free space"
           description: >-
-            The side disk has less than 192 MiB free, or less than an eighth of a smaller disk, so it could bridge only a brief stall. Delete other
-            files from the side disk, or enlarge it. No restart is needed.
+            The side disk has less than 192 MiB free, or less than an eighth of a smaller disk, so it could bridge only a brief stall.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='side_disk_full',severity='warning'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Delete other files from the side disk, or enlarge it. No restart is needed.
+            {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastsidediskfull
 
       - alert: HoldfastDataDiskRunningOut
-        expr: 0 <= storage_disk_seconds_left{job="holdfast"} < 900
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='disk_full',variant='running_out'}) > 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the data disk of store {{ $labels.store }} is full in {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a data disk is full within 15 minutes"
           description: >-
-            The data disk stalls, and within 15 minutes the data outgrows the space for the snapshot that must end the stall. Delete keys, or stop the
-            clients that add most. Once the disk is full, new data is refused.
+            The data disk stalls, and within 15 minutes the data outgrows the space for the snapshot that must end the stall.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='disk_full',variant='running_out'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Delete keys, or stop the clients that add most. Once the disk is full, new data is refused.
+            {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdatadiskrunningout
 
       - alert: HoldfastSideDiskRunningOut
-        expr: 0 <= storage_wal_failover_journal_seconds_left{job="holdfast"} < 900
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='side_disk_full',severity='critical'}) > 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the side disk of store {{ $labels.store }} is full in {{ $value | humanizeDuration }}"
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a side disk will soon be full"
           description: >-
-            The data disk stalls, and at the current rate the side disk is full within 15 minutes. Fewer writes gain time. Check the data disk. Once
-            the side disk is full, this server acknowledges no writes until the data disk responds.
+            The data disk stalls, and the side disk is almost full or fills within 15 minutes. Fewer writes gain time.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='side_disk_full',severity='critical'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Check the data disk. Once the side disk is full, this server acknowledges no writes until the data disk responds.
+            {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastsidediskrunningout
 
       - alert: HoldfastProgramNotLocked
-        expr: process_unlocked_bytes{job="holdfast"} > 0
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='program_not_locked'}) > 0
         for: 10m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: the engine is not locked in memory"
           description: >-
-            The engine could not lock its code in memory, so a stalled boot disk can stop it. Raise the limit on locked memory to 256 MiB
-            (LimitMEMLOCK=256M in a systemd unit, or ulimit -l 262144) or grant CAP_IPC_LOCK, and restart the engine.
+            The engine could not lock its code in memory, so a stalled boot disk can stop it.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='program_not_locked'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Raise the limit on locked memory to 256 MiB (LimitMEMLOCK=256M in a systemd unit, or ulimit -l 262144) or grant CAP_IPC_LOCK, and restart
+            the engine.
+            {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastprogramnotlocked
 
-      - alert: HoldfastFsyncSlow
-        expr: >-
-          rate(storage_wal_fsync_latency_sum{job="holdfast"}[5m]) / rate(storage_wal_fsync_latency_count{job="holdfast"}[5m]) > 20
-        for: 10m
+      - alert: HoldfastServerUnreachable
+        expr: |-
+          max by (cluster, about) (health_findings{job='holdfast',kind='unreachable'}) > 0
+          unless on (cluster, about) label_replace(up{job="holdfast"} == 0, "about", "$1", "node", "(.*)")
+        for: 2m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: an fsync of store {{ $labels.store }} takes {{ $value | humanize }} ms on average"
+          summary: "{{ $labels.cluster }}: the other servers cannot reach {{ $labels.about }}"
           description: >-
-            The mean latency of an fsync has exceeded 20 ms for ten minutes. Every write waits for one on a majority of the voters. If one node
-            reports it, check its disk, its IOPS limit and what else uses it. If all do, reduce the writes or use faster disks.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastfsyncslow
+            A server does not respond to the others. Prometheus still reaches it, or lacks it among its targets.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,kind='unreachable'})" $labels.cluster | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Check that the machine is up and reachable. If its host agent has stopped, an apply starts it without restarting the engine.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastserverunreachable
 
-  - name: holdfast-cluster
-    rules:
-      - alert: HoldfastNodeDown
-        expr: up{job="holdfast"} == 0
+      - alert: HoldfastNoLeader
+        expr: |-
+          max by (cluster) (health_findings{job='holdfast',kind='no_leader'}) > 0
+          unless on (cluster) health_available{job="holdfast"} == 1
+          or max by (cluster) (up{job="holdfast",role!="client"}) == 0
+        for: 30s
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}: no server has contact with a leader"
+          description: >-
+            No server that Prometheus reaches knows a leader of a partition, so its writes fail.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,kind='no_leader'})" $labels.cluster | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Check that a majority of the voters run and reach each other on the server port. Restart missing servers with their disks unchanged. If a
+            majority is permanently lost, see `holdfast operator recover`.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastnoleader
+
+      - alert: HoldfastNotReady
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind=~'not_ready|cut_off|no_leader|no_progress|partition_failed|quarantined|lost_writes'}
+            or health_findings{job='holdfast',about='',kind='joining',variant='unready'}
+            or health_findings{job='holdfast',about='',kind='lagging',variant='unready'}) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the server cannot serve requests"
+          description: >-
+            The engine runs, but requests through it have failed for two minutes: it has no leader, cannot forward to it, lags behind it, or leads
+            without committing.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind=~'not_ready|cut_off|no_leader|no_progress|partition_failed|quarantined|lost_writes'} or health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='joining',variant='unready'} or health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='lagging',variant='unready'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            If this lasts, check the other findings about it and the leader, and then the network link between them.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastnotready
+
+      - alert: HoldfastLinkFailing
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind=~'link_failed|partial_partition'}) > 0
+        for: 2m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a link to a server fails"
+          description: >-
+            A connection to a server fails in one direction, in both, or for large packets. Requests may still succeed through another server.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind=~'link_failed|partial_partition'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            `holdfast status` shows the cause and its remedy.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastlinkfailing
+
+      - alert: HoldfastDiskFull
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='disk_full',variant=''}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a data disk has no free space for new data"
+          description: >-
+            The remaining space is reserved for the next snapshot and the log. Unless a majority of the voters has more, new data is refused. Reads
+            and deletes succeed.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='disk_full',variant=''})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Delete keys or other files, or enlarge the disk. Meanwhile, leadership moves to a server with free space, if there is one.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdiskfull
+
+      - alert: HoldfastDataQuotaFilling
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='data_quota',severity='warning'}) > 0
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }} does not respond"
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the data nears its quota"
+          description: >-
+            The data uses 80 % of its quota. At the quota, writes that add data are refused.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='data_quota',severity='warning'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Delete data, or give the servers more memory. Only raise limits.data_quota if they have memory for two copies of the data, which a restore
+            needs.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdataquotafilling
+
+      - alert: HoldfastDataQuotaExceeded
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='data_quota',severity='critical'}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the data quota is exceeded"
+          description: >-
+            Writes that add data fail with status 507. New sessions, locks, services and tokens succeed until their reserves are used up.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='data_quota',severity='critical'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Delete data, or give the servers more memory. Only raise limits.data_quota if they have memory for two copies of the data, which a restore
+            needs.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdataquotaexceeded
+
+      - alert: HoldfastPrefixQuotaFilling
+        expr: |-
+          max by (cluster) (health_findings{job='holdfast',kind='prefix_quota'}) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}: a key prefix is near or above its quota"
+          description: >-
+            The keys under a prefix use at least 80 % of its quota. A write that does not fit fails with status 507. Other prefixes are not affected.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,kind='prefix_quota'})" $labels.cluster | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Find the prefix in the usage that holdfast status shows. Delete keys under it, or raise its setting quota.prefix.<prefix>.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastprefixquotafilling
+
+      - alert: HoldfastCertificateEnding
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='certificate'}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a certificate expires within a month"
+          description: >-
+            A certificate expires within 30 days, or is in the last quarter of a shorter lifetime. A host agent would have renewed its node's by now.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='certificate'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            `holdfast status` shows the cause and its remedy.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastcertificateending
+
+      - alert: HoldfastCertificateExpired
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='certificate',severity='critical'}) > 0
+          or last_over_time(security_certificate_expiration_node{job="holdfast"}[1d]) < time()
+          or last_over_time(security_certificate_expiration_https{job="holdfast"}[1d]) < time()
+          or last_over_time(security_certificate_expiration_ca{job="holdfast"}[1d]) < time()
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a certificate has expired"
+          description: >-
+            A certificate of the node has expired. Open connections stay open, and new ones fail. The plain port on the node's loopback address still
+            works.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='certificate',severity='critical'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            `holdfast status` shows the cause and its remedy.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastcertificateexpired
+
+      - alert: HoldfastBackupOld
+        expr: |-
+          max by (cluster) (health_findings{job='holdfast',kind='backup',variant='overdue'}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}: a backup is overdue"
+          description: >-
+            The newest backup is older than two intervals, or none exists.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,kind='backup',variant='overdue'})" $labels.cluster | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Check that the destination responds, and read the engine's log.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastbackupold
+
+      - alert: HoldfastBackupFailing
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='backup',variant=''}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: this node cannot back up the cluster"
+          description: >-
+            A server cannot access the destination of backups, so it takes none while it leads. Old backups are deleted only after a new one succeeds.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='backup',variant=''})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Fix the destination or this node's credentials for it. The node retries automatically.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastbackupfailing
+
+      - alert: HoldfastReplicasDiffer
+        expr: |-
+          max by (cluster) (health_findings{job='holdfast',kind=~'diverged|lost_writes'}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}: the servers have different data"
+          description: >-
+            Servers have different data at the same index. One that differs from the majority has stopped serving and voting. Without a majority, all
+            keep serving.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,kind=~'diverged|lost_writes'})" $labels.cluster | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            `holdfast status` shows the cause and its remedy.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastreplicasdiffer
+
+      - alert: HoldfastFileCorrupt
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='file_corrupt'}) > 0
+        for: 5m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a corrupt file is not repaired"
+          description: >-
+            A server has a corrupt file, and has not repaired it for five minutes. The quorum cannot rely on it.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='file_corrupt'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            `holdfast status` shows the cause and its remedy.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastfilecorrupt
+
+      - alert: HoldfastLogCorrupt
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='log_corrupt',variant=''}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the raft log on disk differs from what was written"
+          description: >-
+            A part of the raft log was read back with a wrong checksum. The engine still serves correct data from memory. A repair ends the alert.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='log_corrupt',variant=''})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Check the engine's log, the disk and the memory. Unless the server repairs itself, replace its store while the other voters are healthy.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastlogcorrupt
+
+      - alert: HoldfastLogDiverged
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='log_corrupt',variant='received'}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the raft log differs from the leader's"
+          description: >-
+            A follower received entries that differ from those that the leader wrote. If all followers report it, the faulty memory or network card is
+            the leader's.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='log_corrupt',variant='received'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Check the engine's log, the disk and the memory. Unless the server repairs itself, replace its store while the other voters are healthy.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastlogdiverged
+
+  # What a node cannot report.
+  - name: holdfast-absences
+    rules:
+      - alert: HoldfastNodeDown
+        expr: |-
+          up{job="holdfast"} == 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the node does not respond"
           description: >-
             Prometheus has not been able to scrape the node for a minute. Check that the machine is up and reachable. If its host agent has stopped,
             an apply starts it without restarting the engine.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastnodedown
 
-      # One more voter failure would stop all writes.
       - alert: HoldfastQuorumAtRisk
-        expr: >-
+        expr: |-
           sum by (cluster) (up{job="holdfast",voter!="no"}) == floor(count by (cluster) (up{job="holdfast",voter!="no"}) / 2) + 1
           and sum by (cluster) (up{job="holdfast",voter!="no"}) < count by (cluster) (up{job="holdfast",voter!="no"})
         for: 5m
@@ -182,7 +512,7 @@ groups:
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastquorumatrisk
 
       - alert: HoldfastQuorumLost
-        expr: >-
+        expr: |-
           sum by (cluster) (up{job="holdfast",voter!="no"}) <= floor(count by (cluster) (up{job="holdfast",voter!="no"}) / 2)
         for: 30s
         labels: {severity: critical}
@@ -194,45 +524,59 @@ groups:
             unchanged. If a majority is permanently lost, see `holdfast operator recover`.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastquorumlost
 
-      # A follower counts the heartbeats of its leader; the counters may not exist yet.
-      - alert: HoldfastNoLeader
-        expr: >-
-          count by (cluster) (up{job="holdfast",role!="client"}) > 1
-          unless on (cluster) sum by (cluster) (rate(raft_rpc_processHeartbeat_count{job="holdfast"}[1m])) > 0
-        for: 30s
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}: no node has contact with a leader"
-          description: >-
-            No follower has received a heartbeat for a minute, so no partition has a leader and writes fail. Check that a majority of the voters run
-            and reach each other on the server port. Restart missing servers with their disks unchanged. If a majority is permanently lost, see
-            `holdfast operator recover`.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastnoleader
-
-      - alert: HoldfastNotReady
-        expr: server_ready{job="holdfast"} == 0
-        for: 2m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the server cannot serve partition {{ $labels.partition }}"
-          description: >-
-            The engine runs, but requests through it have failed for two minutes: it has no leader, cannot forward to it, lags behind it, or leads
-            without committing. If this lasts, check the other findings about it and the leader, and then the network link between them.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastnotready
-
-      - alert: HoldfastLinkFailing
-        expr: peer_failed_links{job="holdfast"} > 0
-        for: 2m
+      - alert: HoldfastFindingsMissing
+        expr: |-
+          up{job="holdfast"} == 1 unless health_healthy{job="holdfast"}
+        for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: {{ $value }} links to other servers fail"
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the node exports no findings"
           description: >-
-            A connection between two servers fails in one direction, in both, or for large packets. Requests may still succeed through a third server.
-            `holdfast status` shows the cause and its remedy.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastlinkfailing
+            The node does not export its findings, so most alerts cannot fire for it. Upgrade it to 0.6.0 or later. If its telemetry block has a
+            prefix or a filter, remove that or adapt these rules.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastfindingsmissing
+
+  # Measurements over several minutes. Samples are in milliseconds.
+  - name: holdfast-trends
+    rules:
+      - alert: HoldfastSecondaryInUse
+        expr: |-
+          increase(storage_wal_failover_secondary_duration{job="holdfast"}[5m]) / 1e9 > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: {{ $value | humanizeDuration }} of the last five minutes on the side disk of store {{ $labels.store }}"
+          description: >-
+            A log failed over in the last five minutes. No write was lost. Occasional stalls are normal for network disks. Check the data disk. The
+            log returns to it automatically once it is healthy. Until then, keep the engine running and the side disk attached.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastsecondaryinuse
+
+      - alert: HoldfastFailoverFlapping
+        expr: |-
+          increase(storage_wal_failover_switch_count{job="holdfast"}[15m]) > 6
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the log of store {{ $labels.store }} switched {{ $value | humanize }} times in 15 minutes"
+          description: >-
+            A disk stalled more than three times in 15 minutes. Each stall delays some writes by tens of milliseconds. Look for a periodic cause, such
+            as an IOPS or burst limit, a backup or another workload. If writes regularly take more than 100 ms, use a faster disk. A higher
+            storage.wal_failover.unhealthy_op_threshold only hides the stalls.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastfailoverflapping
+
+      - alert: HoldfastFsyncSlow
+        expr: |-
+          rate(storage_wal_fsync_latency_sum{job="holdfast"}[5m]) / rate(storage_wal_fsync_latency_count{job="holdfast"}[5m]) > 20
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: an fsync of store {{ $labels.store }} takes {{ $value | humanize }} ms on average"
+          description: >-
+            The mean latency of an fsync has exceeded 20 ms for ten minutes. Every write waits for one on a majority of the voters. If one node
+            reports it, check its disk, its IOPS limit and what else uses it. If all do, reduce the writes or use faster disks.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastfsyncslow
 
       - alert: HoldfastElections
-        expr: sum by (cluster, partition) (increase(kv_elected{job="holdfast"}[15m])) > 3
+        expr: |-
+          sum by (cluster, partition) (increase(kv_elected{job="holdfast"}[15m])) > 3
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.cluster }}: partition {{ $labels.partition }} changed its leader {{ $value | humanize }} times in 15 minutes"
@@ -242,8 +586,10 @@ groups:
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastelections
 
       - alert: HoldfastLeaderContactSlow
-        expr: >-
-          rate(raft_leader_lastContact_sum{job="holdfast"}[5m]) / rate(raft_leader_lastContact_count{job="holdfast"}[5m]) > 200
+        expr: |-
+          rate(raft_leader_lastContact_sum{job="holdfast"}[5m])
+          / rate(raft_leader_lastContact_count{job="holdfast"}[5m]) > 200
+          unless on (cluster) max_over_time(health_findings{job="holdfast",kind=~"unreachable|cut_off|link_failed|no_leader"}[5m]) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
@@ -253,10 +599,8 @@ groups:
             server whose data and side disks both stall.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastleadercontactslow
 
-  - name: holdfast-clients
-    rules:
       - alert: HoldfastRequestsFailing
-        expr: >-
+        expr: |-
           sum by (cluster, node) (rate(http_requests_failed{job="holdfast",code!="501"}[5m]))
           / sum by (cluster, node) (rate(http_request_seconds_count{job="holdfast"}[5m])) > 0.05
         for: 5m
@@ -269,7 +613,7 @@ groups:
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastrequestsfailing
 
       - alert: HoldfastDNSFailing
-        expr: >-
+        expr: |-
           sum by (cluster, node) (rate(dns_queries{job="holdfast",result=~"servfail|dropped"}[5m]))
           / sum by (cluster, node) (rate(dns_queries{job="holdfast"}[5m])) > 0.05
         for: 5m
@@ -282,7 +626,7 @@ groups:
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdnsfailing
 
       - alert: HoldfastChecksCritical
-        expr: >-
+        expr: |-
           checks_critical{job="holdfast"} > 0
         for: 10m
         labels: {severity: warning}
@@ -293,10 +637,11 @@ groups:
             service to see the failing check. The node's log names each check that becomes critical.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastcheckscritical
 
-  - name: holdfast-limits
-    rules:
       - alert: HoldfastDiskFilling
-        expr: storage_disk_free{job="holdfast"} / (storage_disk_size{job="holdfast"} > 0) < 0.25 unless storage_disk_full{job="holdfast"} == 1
+        expr: |-
+          storage_disk_free{job="holdfast"}
+          / (storage_disk_size{job="holdfast"} > 0) < 0.25
+          unless storage_disk_full{job="holdfast"} == 1
         for: 10m
         labels: {severity: warning}
         annotations:
@@ -306,51 +651,9 @@ groups:
             or other files use the space, and enlarge the disk before new data is refused.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdiskfilling
 
-      - alert: HoldfastDiskFull
-        expr: storage_disk_full{job="holdfast"} == 1
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the disk of store {{ $labels.store }} has no free space for new data"
-          description: >-
-            The remaining space is reserved for the next snapshot and the log. Unless a majority of the voters has more, new data is refused. Reads
-            and deletes succeed. Delete keys or other files, or enlarge the disk. Meanwhile, leadership moves to a server with free space, if there is
-            one.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdiskfull
-
-      - alert: HoldfastDataQuotaFilling
-        expr: storage_data_size{job="holdfast"} / (storage_data_quota{job="holdfast"} > 0) >= 0.8 < 1
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the data uses {{ $value | humanizePercentage }} of its quota"
-          description: >-
-            The data uses 80 % of its quota. At the quota, writes that add data are refused. Delete data, or give the servers more memory. Only raise
-            limits.data_quota if they have memory for two copies of the data, which a restore needs.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdataquotafilling
-
-      - alert: HoldfastDataQuotaExceeded
-        expr: storage_data_size{job="holdfast"} / (storage_data_quota{job="holdfast"} > 0) >= 1
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the data quota is exceeded"
-          description: >-
-            Writes that add data fail with status 507. New sessions, locks, services and tokens succeed until their reserves are used up. Delete data,
-            or give the servers more memory. Only raise limits.data_quota if they have memory for two copies of the data, which a restore needs.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdataquotaexceeded
-
-      - alert: HoldfastPrefixQuotaFilling
-        expr: max by (cluster) (storage_data_prefix_quota_usage{job="holdfast"}) >= 0.8
-        for: 1m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.cluster }}: a key prefix uses {{ $value | humanizePercentage }} of its quota"
-          description: >-
-            The keys under a prefix use at least 80 % of its quota. A write that does not fit fails with status 507. Other prefixes are not affected.
-            Find the prefix in the usage that holdfast status shows. Delete keys under it, or raise its setting quota.prefix.<prefix>.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastprefixquotafilling
-
       - alert: HoldfastClientsTurnedAway
-        expr: increase(http_connections_refused{job="holdfast"}[5m]) > 0
+        expr: |-
+          increase(http_connections_refused{job="holdfast"}[5m]) > 0
         labels: {severity: critical}
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: {{ $value | humanize }} clients were rejected in five minutes"
@@ -358,84 +661,11 @@ groups:
             All connections that the node allows were busy, so new clients received status 429. `holdfast status` shows the cause and its remedy.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastclientsturnedaway
 
-      - alert: HoldfastCertificateEnding
-        expr: security_certificate_ending{job="holdfast"} == 1
-        for: 5m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the certificate {{ $labels.certificate }}.crt expires within a month"
-          description: >-
-            A certificate expires within 30 days, or is in the last quarter of a shorter lifetime. A host agent would have renewed its node's by now.
-            `holdfast status` shows the cause and its remedy.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastcertificateending
-
-      # Scrapes fail after the expiry, so this uses the last value that is known.
-      - alert: HoldfastCertificateExpired
-        expr: >-
-          last_over_time(security_certificate_expiration_node{job="holdfast"}[1d]) < time()
-          or last_over_time(security_certificate_expiration_https{job="holdfast"}[1d]) < time()
-          or last_over_time(security_certificate_expiration_ca{job="holdfast"}[1d]) < time()
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a certificate has expired"
-          description: >-
-            A certificate of the node has expired. Open connections stay open, and new ones fail. The plain port on the node's loopback address still
-            works. `holdfast status` shows the cause and its remedy.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastcertificateexpired
-
-  - name: holdfast-backups # for clusters with scheduled backups
-    rules:
-      - alert: HoldfastBackupOld
-        expr: >-
-          time() - max by (cluster) (backup_last_time{job="holdfast"}) > 2 * max by (cluster) (backup_interval{job="holdfast"} > 0)
-        for: 15m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.cluster }}: the newest backup is {{ $value | humanizeDuration }} old"
-          description: >-
-            The newest backup is older than two intervals, or none exists. Check that the destination responds, and read the engine's log.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastbackupold
-
-      - alert: HoldfastBackupFailing
-        expr: backup_failing{job="holdfast"} == 1
-        for: 30m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: this node cannot back up the cluster"
-          description: >-
-            A server cannot access the destination of backups, so it takes none while it leads. Old backups are deleted only after a new one succeeds.
-            Fix the destination or this node's credentials for it. The node retries automatically.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastbackupfailing
-
-  - name: holdfast-integrity
-    rules:
-      # Every server reports a mismatch, so this fires even if the affected server cannot be scraped.
-      - alert: HoldfastReplicasDiffer
-        expr: max by (cluster, partition) (consistency_mismatched_servers{job="holdfast"}) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}: the servers have different data in partition {{ $labels.partition }}"
-          description: >-
-            Servers have different data at the same index. One that differs from the majority has stopped serving and voting. Without a majority, all
-            keep serving. `holdfast status` shows the cause and its remedy.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastreplicasdiffer
-
-      - alert: HoldfastFileCorrupt
-        expr: storage_corrupt_files{job="holdfast"} > 0
-        for: 5m
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: {{ $value }} corrupt files of partition {{ $labels.partition }} are not repaired"
-          description: >-
-            A server has a corrupt file, and has not repaired it for five minutes. The quorum cannot rely on it. `holdfast status` shows the cause and
-            its remedy.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastfilecorrupt
-
-      # The second term covers corruption found at startup, before the first scrape of that process.
       - alert: HoldfastCorruptionFound
-        expr: >-
+        expr: |-
           increase(storage_corruptions{job="holdfast"}[1h]) > 0
-          or (storage_corruptions{job="holdfast"} > 0 unless storage_corruptions{job="holdfast"} offset 1h)
+          or (storage_corruptions{job="holdfast"} > 0
+          unless storage_corruptions{job="holdfast"} offset 1h)
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: a file of partition {{ $labels.partition }} was found corrupt"
@@ -444,32 +674,9 @@ groups:
             or HoldfastFileCorrupt fires. `holdfast status` shows the cause and its remedy.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastcorruptionfound
 
-      # These two fire until the engine is restarted, except that a repair ends the first.
-      - alert: HoldfastLogCorrupt
-        expr: |
-          raft_logstore_verifier_read_checksum_failures{job="holdfast"} > 0
-          unless raft_logstore_verifier_read_checksum_failures{job="holdfast"} == raft_logstore_verifier_repaired_failures{job="holdfast"}
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the raft log on disk differs from what was written ({{ $value }} ranges)"
-          description: >-
-            A part of the raft log was read back with a wrong checksum. The engine still serves correct data from memory. A repair ends the alert.
-            Check the engine's log, the disk and the memory. Unless the server repairs itself, replace its store while the other voters are healthy.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastlogcorrupt
-
-      - alert: HoldfastLogDiverged
-        expr: raft_logstore_verifier_write_checksum_failures{job="holdfast"} > 0
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: {{ $value }} ranges of the raft log differ from the leader's"
-          description: >-
-            A follower received entries that differ from those that the leader wrote. If all followers report it, the faulty memory or network card is
-            the leader's. Check the engine's log, the disk and the memory. Unless the server repairs itself, replace its store while the other voters
-            are healthy.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastlogdiverged
-
       - alert: HoldfastLogLinesDropped
-        expr: increase(log_messages_dropped{job="holdfast"}[10m]) > 0
+        expr: |-
+          increase(log_messages_dropped{job="holdfast"}[10m]) > 0
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: the log sink {{ $labels.sink }} dropped {{ $value | humanize }} lines in ten minutes"

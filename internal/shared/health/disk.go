@@ -99,6 +99,12 @@ func describeFailover(f *Finding, s *api.Store, now time.Time) {
 	f.Summary = fmt.Sprintf("the log of %s writes to the side disk %s", s.Path, sidePath)
 	f.Detail = "the data disk is slow"
 	f.Remedy = onDisk(RemedyFailedOver, s)
+	switch {
+	case c.State == api.StoreSlow:
+		f.Variant = KeepingUp
+	case hangs(c):
+		f.Variant = Hanging
+	}
 	if log.LastSwitch != nil {
 		f.Since = log.LastSwitch.At
 		f.Detail = cmp.Or(log.LastSwitch.Reason, f.Detail)

@@ -4,7 +4,6 @@
 package health
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -88,8 +87,7 @@ func integrity(r *api.NodeStores) (all []Finding) {
 	for i := range r.Stores {
 		s := &r.Stores[i]
 		if Corrupt(s.Verification) {
-			all = append(all, Finding{Kind: LogCorrupt, Severity: Critical, Summary: fmt.Sprintf("verification found the log of %s corrupt", s.Path),
-				Remedy: RemedyLogCorrupt})
+			all = append(all, corruptLog(s))
 		}
 		for _, p := range s.Partitions {
 			switch {
@@ -111,6 +109,14 @@ func integrity(r *api.NodeStores) (all []Finding) {
 	return all
 }
 
+func corruptLog(s *api.Store) Finding {
+	f := Finding{Kind: LogCorrupt, Severity: Critical, Summary: fmt.Sprintf("verification found the log of %s corrupt", s.Path), Remedy: RemedyLogCorrupt}
+	if s.Verification.WriteChecksumFailures > 0 {
+		f.Variant = Received
+	}
+	return f
+}
+
 // Corrupt reports whether the verification of a log has found a mismatch since the engine started, and that mismatch has not
 // been repaired.
 func Corrupt(v *api.Verification) bool {
@@ -130,22 +136,4 @@ func reported(r *api.NodeStores) (all []Finding) {
 		all = append(all, f)
 	}
 	return all
-}
-
-// minBackupGrace is the least time that a backup may be late, which also covers clock differences.
-const minBackupGrace = 10 * time.Minute
-
-// overdueBackup reports a leader that has missed a whole interval without an error, as when the destination hangs.
-func overdueBackup(n *Node, now time.Time) []Finding {
-	b := n.Report.Backup
-	if p, _ := n.partition(DefaultPartition); p.State != "Leader" || b == nil || b.Error != "" {
-		return nil
-	}
-	due := cmp.Or(b.RunningSince, b.NextAt)
-	interval, _ := time.ParseDuration(b.Interval) // validated by the engine
-	if due.IsZero() || now.Sub(due) <= max(interval, minBackupGrace) {
-		return nil
-	}
-	return []Finding{{Kind: Backup, Severity: Warning, Summary: "the backup to " + b.Destination + " is overdue",
-		Detail: "it was due at " + due.UTC().Format(time.RFC3339), Remedy: RemedyBackupOverdue}}
 }

@@ -175,6 +175,14 @@ var kinds = []kindInfo{
 	{Placement, 0, "The voters are not spread over enough localities"},
 }
 
+// Kinds returns all kinds, the most urgent first.
+func Kinds() (all []Kind) {
+	for _, info := range kinds {
+		all = append(all, info.kind)
+	}
+	return all
+}
+
 // KindOf converts the kind in an engine's or agent's report. It is Other if that is missing or from a later version.
 func KindOf(reported string) Kind { return kinds[Kind(reported).rank()].kind }
 
@@ -203,6 +211,7 @@ func (k Kind) Advisory() bool {
 type Finding struct {
 	Kind     Kind     `json:"kind"`
 	Severity Severity `json:"severity"`
+	Variant  Variant  `json:"-"`
 	// Node is empty for a finding about the whole cluster.
 	Node string `json:"node,omitempty"`
 	Role Role   `json:"-"`

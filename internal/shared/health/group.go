@@ -149,6 +149,9 @@ func (g group) member(n *Node) []Finding {
 	default:
 		return nil
 	}
+	if p.NotReady != "" && (f.Kind == Joining || f.Kind == Lagging) {
+		f.Variant = Unready
+	}
 	return []Finding{f}
 }
 

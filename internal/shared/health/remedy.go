@@ -10,8 +10,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
-// The remedies of the findings for which an alert exists. The descriptions of the alerts and the runbook in
-// examples/monitoring are generated from them. Each consists of complete sentences.
+// The remedies of the findings for which an alert exists. The runbook in examples/monitoring is
+// generated from them. Each consists of complete sentences.
 const (
 	RemedyUnreachable = "Check that the machine is up and reachable. If its host agent has stopped, an apply starts it without restarting the engine."
 	RemedyNoLeader    = "Check that a majority of the voters run and reach each other on the server port. Restart missing servers with their disks unchanged. " +

@@ -24,7 +24,7 @@ func unusedDisk(r *api.NodeStores) []Finding {
 	if len(r.Stores) > 1 {
 		summary, remedy = "failover is disabled, so no log uses the disk of another store", "set wal_failover to among-stores"
 	}
-	return []Finding{{Kind: FailoverOff, Severity: Notice, Summary: summary,
+	return []Finding{{Kind: FailoverOff, Variant: Disabled, Severity: Notice, Summary: summary,
 		Remedy: fmt.Sprintf("To keep committing while data disks hang, %s.", remedy)}}
 }
 
@@ -42,9 +42,12 @@ func sideDisks(s *api.Store) (all []Finding) {
 			Summary: fmt.Sprintf("the log of %s cannot fail over to %s", s.Path, side.Path),
 			Detail:  cmp.Or(side.Error, log.Off, "the side disk is not armed"),
 			Remedy:  "Check the side disk and the engine's log. Failover resumes automatically once the disk is healthy."}
+		if !side.Healthy {
+			off.Variant = BadSide
+		}
 		soon := log.Outlasting && side.TimeLeftNS > 0 && time.Duration(side.TimeLeftNS) < minTimeLeft
 		if soon && side.DataDiskFirst && !ConditionOf(s).Full {
-			all = append(all, Finding{Kind: DiskFull, Severity: Critical, Summary: fmt.Sprintf("the data disk of %s will soon be full", s.Path),
+			all = append(all, Finding{Kind: DiskFull, Variant: RunningOut, Severity: Critical, Summary: fmt.Sprintf("the data disk of %s will soon be full", s.Path),
 				Detail: "the next snapshot must fit on it" + timeLeft(side),
 				Remedy: RemedyDiskFilling})
 		}
@@ -56,11 +59,11 @@ func sideDisks(s *api.Store) (all []Finding) {
 				Summary: fmt.Sprintf("the side disk %s does not respond in time", side.Path), Detail: cmp.Or(side.Error, "its last writes were late"),
 				Remedy: RemedySideUnhealthy})
 		case side.Alarm, soon && !side.DataDiskFirst:
-			state := "is almost full"
+			state, variant := "is almost full", Variant("")
 			if !side.Alarm {
-				state = "will soon be full"
+				state, variant = "will soon be full", RunningOut
 			}
-			all = append(all, Finding{Kind: SideFull, Severity: Critical, Summary: fmt.Sprintf("the side disk %s %s", side.Path, state),
+			all = append(all, Finding{Kind: SideFull, Variant: variant, Severity: Critical, Summary: fmt.Sprintf("the side disk %s %s", side.Path, state),
 				Detail: fmt.Sprintf("the log of %s uses %d of %d bytes", s.Path, side.JournalBytes, side.BudgetBytes) + timeLeft(side),
 				Remedy: onDisk(RemedySideFilling, s)})
 		case side.ShortOfSpace:

@@ -4,6 +4,7 @@
 package wiring
 
 import (
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
@@ -62,3 +63,6 @@ func Partial(methods Server, joiner agenthttp.Joiner, lacks request.Capability) 
 
 // Ready returns nil while the node can serve, and otherwise the reason.
 func (b Backend) Ready() error { return b.methods.Ready() }
+
+// Stores returns the node's status.
+func (b Backend) Stores() api.NodeStores { return b.methods.Stores() }

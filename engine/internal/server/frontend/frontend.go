@@ -27,6 +27,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/diagnostics"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
@@ -114,6 +115,9 @@ type Frontend struct {
 
 	unopened unopened
 
+	findings   clusterstatus.Gauges
+	statusView atomic.Pointer[func() clusterstatus.View] // nil until the API is served
+
 	// Set during the start. The loop that retries DNS also adds to dns.
 	http                []webServer
 	httpAddr, httpsAddr string
@@ -141,6 +145,7 @@ func New(o Options) *Frontend {
 		opts: o, log: o.Logger, done: make(chan struct{}), cache: newCache(telemetry.Process()),
 		admit: admission.NewController(o.Limits, o.RetryWindow, o.Logger),
 	}
+	f.opts.MetricNames.Computed = f.readFindings
 	f.wan = f.newWAN()
 	f.usage = usage.New(f.Budget())
 	f.conns = newConnTable(f.admit, o.Limits, files.spare)
@@ -149,7 +154,7 @@ func New(o Options) *Frontend {
 		Ledger: f.Budget(), Gate: f.admit.Gate(), Descriptors: capacity.OpenFiles(),
 		Address: o.AdvertiseAddress, OnCopy: f.Fail, TimeOfDay: o.TimeOfDay,
 	})
-	metrics := func() http.Handler { return telemetry.Process().PrometheusWith(o.MetricNames) }
+	metrics := func() http.Handler { return telemetry.Process().PrometheusWith(f.opts.MetricNames) }
 	f.support = diagnostics.New(diagnostics.Config{Node: o.Node, Log: o.Logger, Metrics: metrics, Mux: f.mux})
 	f.drainer.ctx, f.drainer.cancel = context.WithCancel(context.Background())
 	return f

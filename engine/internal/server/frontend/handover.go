@@ -45,6 +45,7 @@ func (f *Frontend) ServePending(cfg wiring.Config) error {
 	h := &handover{window: f.opts.RetryWindow, writes: semaphore.NewWeighted(math.MaxInt64), done: make(chan struct{})}
 	h.pending, h.cancel = context.WithCancel(context.Background())
 	f.handover = h
+	f.exportFindings(cfg)
 	if err := f.openAPI(cfg); err != nil {
 		return err
 	}

@@ -23,6 +23,7 @@ import (
 // Call it only when requests can be served: a client whose connection is refused tries another node immediately.
 // After ServePending, it only replaces the handlers.
 func (f *Frontend) ServeAPI(cfg wiring.Config) error {
+	f.exportFindings(cfg)
 	if h := f.handover; h != nil {
 		h.api = cfg
 		close(h.done)
