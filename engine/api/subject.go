@@ -11,6 +11,9 @@ const (
 	SubjectService SubjectType = "service" // read on the service and on its node
 	SubjectNode    SubjectType = "node"    // read on the node
 	SubjectSetting SubjectType = "setting" // operator read, and read on the key prefix in its name, if it has one
+
+	SubjectCertificate SubjectType = "certificate" // operator read
+	SubjectAuthMethod  SubjectType = "auth_method" // acl read
 )
 
 // A Subject is something that a Problem is about.

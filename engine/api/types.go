@@ -161,6 +161,16 @@ type Backup struct {
 	RetentionError string `json:"retention_error,omitempty"`
 	// Encrypted means that this node encrypts the backups that it takes.
 	Encrypted bool `json:"encrypted,omitempty"`
+	// ListedAt is when this node began its latest successful listing of the destination.
+	ListedAt time.Time `json:"listed_at,omitzero"`
+	// Seen has the last few backups that were the newest one for this node, the oldest first.
+	Seen []SeenBackup `json:"seen,omitempty"`
+}
+
+// SeenBackup is a backup that started at At, and that a node found complete at SeenAt.
+type SeenBackup struct {
+	At     time.Time `json:"at"`
+	SeenAt time.Time `json:"seen_at"`
 }
 
 // BackupFile is an archive at the destination of backups.

@@ -109,6 +109,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	if p := n.partitions[0]; p.LeaderInfo().Self { // the settings are the same on all servers
 		found = append(found, lenientDefaults(p.State().Settings(), p.State().Level())...)
 		add(health.ReadableSecrets, n.access.SecretsProblem())
+		add(health.Credential, n.access.MethodsProblem(now))
 		add(health.Revoked, n.front.RevocationsProblem())
 	}
 	add(health.Backup, n.backups.Problem())

@@ -180,6 +180,7 @@ var catalogue = []Description{
 	{"security.certificate.expiration.ca", "gauge", nil, "When the CA expires, in seconds since 1970."},
 	{"security.certificate.expiration.https", "gauge", nil, "When the certificate of HTTPS expires, if HTTPS has its own certificate or CA, in seconds since 1970."},
 	{"security.certificate.expiration.node", "gauge", nil, "When the node's certificate expires, in seconds since 1970."},
+	{"security.handshakes.refused", "counter", []string{"listener", "cause"}, "Failed TLS handshakes of callers on the listener https or server, by cause: expired, unknown_authority, bad_certificate, no_certificate, refused_by_caller, not_tls or protocol."},
 
 	// hashicorp/raft. The process has one set for all of its partitions.
 	{"raft.apply", "counter", nil, "Log entries that were handed to raft on the leader."},

@@ -260,6 +260,7 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 		cfg.Listeners.TLS = httpsCerts.HTTPS()
 		reportWeaknesses(&cfg, httpsCerts)
 		cfg.Listeners.Certificate = func() *x509.Certificate { return httpsCerts.Current().Leaf }
+		cfg.Listeners.Authority = func() *x509.Certificate { return httpsCerts.InUse()["ca"] }
 		watch, stop := context.WithCancel(ctx)
 		defer stop()
 		go httpsCerts.Watch(watch, pki.PollInterval) // not awaited, like the node's

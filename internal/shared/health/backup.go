@@ -5,6 +5,8 @@ package health
 
 import (
 	"cmp"
+	"fmt"
+	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -37,4 +39,44 @@ func dueDespiteFailures(r *api.NodeStores, interval time.Duration) time.Time {
 		return last.At.Add(interval)
 	}
 	return r.StartedAt
+}
+
+const (
+	// listingDelay is how long a new backup may be missing from a listing. NFS caches directories for up to a minute.
+	listingDelay = time.Minute
+	// namePrecision covers the difference between the start of a backup and the time in its name.
+	namePrecision = time.Second
+)
+
+// missingBackups reports a server that does not find the backups that another one has at the same destination. Each then has a
+// directory of its own, for example because a share is not mounted.
+func missingBackups(n *Node, nodes []Node) []Finding {
+	if n.Report == nil || n.Report.Backup == nil || n.Report.Backup.Error != "" {
+		return nil
+	}
+	own := n.Report.Backup
+	for i := range nodes {
+		other := nodes[i].Report
+		if other == nil || other.Backup == nil || !lacksBackupOf(own, other.Backup) {
+			continue
+		}
+		return []Finding{{
+			Kind: Backup, Severity: Warning, Node: n.Name, Role: n.Role, Remedy: RemedyBackupMissing,
+			Summary: "the server does not find the backups that another one has at " + own.Destination,
+			Detail:  fmt.Sprintf("it lists %d, and lacks the newest of the %d that %s lists", own.Count, other.Backup.Count, nodes[i].Name),
+		}}
+	}
+	return nil
+}
+
+// lacksBackupOf reports whether a listing has only older backups than one that another server had seen well before.
+func lacksBackupOf(own, other *api.Backup) bool {
+	if own.Destination != other.Destination || other.Last == nil {
+		return false
+	}
+	return slices.ContainsFunc(other.Seen, func(b api.SeenBackup) bool {
+		remains := b.At.Sub(other.Last.At) < namePrecision // an operator may have deleted the newest ones
+		missing := own.Last == nil || b.At.Sub(own.Last.At) >= namePrecision
+		return remains && missing && own.ListedAt.Sub(b.SeenAt) > listingDelay
+	})
 }

@@ -69,6 +69,7 @@ const (
 	Backup             Kind = "backup"
 	BackupRetention    Kind = "backup_retention"
 	Certificate        Kind = "certificate"
+	Credential         Kind = "credential"
 	Unenforced         Kind = "security_not_enforced"
 	Plaintext          Kind = "plaintext"
 	Weak               Kind = "weak_security"
@@ -150,6 +151,7 @@ var kinds = []kindInfo{
 	{Backup, 0, "Backups are failing"},
 	{BackupRetention, 0, "Expired backups cannot be deleted"},
 	{Certificate, 0, "A certificate is expiring"},
+	{Credential, 0, "A node's token or a credential of an auth method is expiring"},
 	{Unenforced, 0, "A security setting is not enforced"},
 	{Overridden, 0, "A systemd drop-in overrides the configuration"},
 	{DuplicateServer, 0, "Two processes have run as one server"},

@@ -35,6 +35,8 @@ const (
 	RemedyPrefixQuota = "Find the prefix in the usage that holdfast status shows. Delete keys under it, or raise its setting " + settings.PrefixQuota + "<prefix>."
 
 	RemedyBackupOverdue = "Check that the destination responds, and read the engine's log."
+	RemedyBackupMissing = "Mount the same share at that path on every server, or give all servers the same endpoint. " +
+		"Backups on a server's own disk are lost with that server, so copy them to the share."
 	RemedyBackupFailing = "Fix the destination or this node's credentials for it. The node retries automatically."
 )
 

@@ -59,7 +59,7 @@ func Judge(nodes []Node, now time.Time) Verdict {
 	}
 	for i := range nodes {
 		n := &nodes[i]
-		own := slices.Concat(n.findings(groups, now), departed(n, nodes), lostWrites(n, nodes))
+		own := slices.Concat(n.findings(groups, now), departed(n, nodes), lostWrites(n, nodes), missingBackups(n, nodes))
 		v.Findings = append(v.Findings, own...)
 		if !slices.ContainsFunc(own, Finding.NotReady) && n.knowsLeaders(v.Leaders) && !slices.ContainsFunc(groups, func(g group) bool { return g.noProgress != "" }) {
 			v.Ready = append(v.Ready, n.Name)

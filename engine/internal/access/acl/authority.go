@@ -135,7 +135,7 @@ func identityOf(t *api.ACLToken, policies []api.ACLPolicy, m Mode, merge func([]
 	}
 	id.Description = t.Description
 	if t.ExpirationTime != nil {
-		id.Expires = *t.ExpirationTime
+		id.Created, id.Expires = t.CreateTime, *t.ExpirationTime
 	}
 	return id
 }

@@ -26,8 +26,9 @@ const (
 // Identity is a caller and its permissions. A nil Identity has every permission, and stands for a caller that is not
 // subject to ACLs.
 type Identity struct {
-	Accessor    string // the token's accessor ID, or a label for a caller without a token
-	Description string // of the token
+	Accessor    string    // the token's accessor ID, or a label for a caller without a token
+	Description string    // of the token
+	Created     time.Time // set only with Expires
 	Expires     time.Time
 	rules       *Set
 	manages     bool // has every permission

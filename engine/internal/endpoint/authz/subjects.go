@@ -28,6 +28,10 @@ func mayReadSubject(id *acl.Identity, s api.Subject) bool {
 			mayRead = id.MayAll
 		}
 		return mayRead(acl.Service, s.Name, acl.Read) && id.May(acl.Node, s.Node, acl.Read)
+	case api.SubjectCertificate:
+		return id.May(acl.Operator, "", acl.Read)
+	case api.SubjectAuthMethod:
+		return id.May(acl.ACL, "", acl.Read)
 	case api.SubjectSetting:
 		return id.May(acl.Operator, "", acl.Read) && mayReadNameOf(id, s.Name)
 	}

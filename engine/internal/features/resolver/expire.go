@@ -18,8 +18,9 @@ import (
 // their expiration time, so it only bounds the space that they take.
 const expireInterval = 10 * time.Second
 
-// expire deletes expired tokens, for one term.
+// expire deletes expired tokens and notes when the credentials of auth methods expire, for one term.
 func (a *Resolver) expire(ctx context.Context, l feature.Leader) {
+	defer a.credentials.Store(nil)
 	acl.LogAllWarnings(a.opts.Logger, a.state())
 	var scanned uint64 // the index of the ACL table in the last round
 	var first time.Time
@@ -34,6 +35,7 @@ func (a *Resolver) expire(ctx context.Context, l feature.Leader) {
 		if !modeOf(state.Settings().Set).on || index == scanned && (first.IsZero() || now.Before(first)) {
 			continue
 		}
+		a.credentials.Store(new(methodCredentials(state)))
 		var cmds []kv.Command
 		cmds, first = expiredTokens(state, now)
 		scanned = index

@@ -55,6 +55,8 @@ type Resolver struct {
 	refusals     refusals
 	// storedSecrets is the number of tokens and queries with a secret, as this server last counted them as the leader.
 	storedSecrets atomic.Int64
+	// credentials are those of the auth methods. It is nil unless this server leads.
+	credentials atomic.Pointer[[]methodCredential]
 }
 
 type accessMode struct{ on, allows bool }

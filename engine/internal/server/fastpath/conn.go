@@ -216,7 +216,11 @@ func (c *Conn) serve(ctx context.Context, l *listener) {
 func (c *Conn) handshake(ctx context.Context) *http.Request {
 	_ = c.SetDeadline(after(time.Now(), c.server.ReadHeaderTimeout)) // the next read reports a broken connection
 	if t, ok := c.Conn.(*tls.Conn); ok {
-		if t.HandshakeContext(ctx) != nil {
+		err := t.HandshakeContext(ctx)
+		if c.server.Handshook != nil {
+			c.server.Handshook(t, err)
+		}
+		if err != nil {
 			return nil
 		}
 		state := t.ConnectionState()

@@ -20,6 +20,8 @@ import (
 // Server adds the fast path to an http.Server. Both paths share the same limits, hooks and handler.
 type Server struct {
 	*http.Server
+	// Handshook, unless it is nil, receives the result of each TLS handshake. Set it before Serve.
+	Handshook func(*tls.Conn, error)
 
 	handler     http.Handler
 	connContext func(context.Context, net.Conn) context.Context

@@ -16,7 +16,7 @@ import (
 )
 
 type certificate struct {
-	name string // node | ca | https
+	name string // node | ca | https | https_ca
 	cert *x509.Certificate
 	// repeated means that it is also in use under another name, which reports its problem.
 	repeated bool
@@ -42,8 +42,8 @@ type CertificateRenewer interface {
 	Problem() *api.Problem
 }
 
-// httpsCertificate is the name of the certificate that HTTPS has in place of the node's.
-const httpsCertificate = "https"
+// The names of the certificate that HTTPS has in place of the node's, and of the CA in its chain that expires first.
+const httpsCertificate, httpsAuthority = "https", "https_ca"
 
 // certificates returns the certificates in use, as far as the node's Security and listeners expose them.
 func (f *Frontend) certificates() (all []certificate) {
@@ -53,24 +53,23 @@ func (f *Frontend) certificates() (all []certificate) {
 			all = append(all, certificate{name: name, cert: in[name]})
 		}
 	}
-	if current := f.opts.Listeners.Certificate; current != nil {
-		// It is the node's if only the CA of HTTPS differs. It stays listed, so that its metrics do not keep the values from
-		// a moment when one of the two had been reloaded.
-		own := current()
-		all = append(all, certificate{httpsCertificate, own, slices.ContainsFunc(all, func(c certificate) bool { return c.cert.Equal(own) })})
+	// One that is also the node's stays listed, so that its metrics do not keep the values from a moment when one of the two had
+	// been reloaded.
+	add := func(name string, current func() *x509.Certificate) {
+		if current != nil {
+			own := current()
+			all = append(all, certificate{name, own, slices.ContainsFunc(all, func(c certificate) bool { return c.cert.Equal(own) })})
+		}
 	}
+	add(httpsCertificate, f.opts.Listeners.Certificate)
+	add(httpsAuthority, f.opts.Listeners.Authority)
 	return all
 }
 
-// expiryWarning is how long before its expiry a certificate is reported, which leaves time to find who can issue a new one.
-// A short-lived certificate is reported only in its last quarter: daily issuers have their own schedule, and a node's agent
-// renews in the last third.
-const expiryWarning = 30 * 24 * time.Hour
-
 // expiryProblem returns the problem with a certificate that has expired or expires soon, or nil.
 func expiryProblem(name string, c *x509.Certificate, now time.Time) *api.Problem {
-	left := c.NotAfter.Sub(now)
-	if left > min(expiryWarning, c.NotAfter.Sub(c.NotBefore)/4) {
+	validity := health.Validity{From: c.NotBefore, Until: c.NotAfter}
+	if !validity.Ending(now) {
 		return nil
 	}
 	subject, connections := "the certificate "+name+".crt", "all connections"
@@ -78,6 +77,8 @@ func expiryProblem(name string, c *x509.Certificate, now time.Time) *api.Problem
 	switch name {
 	case "ca":
 		next = "Replace the CA with holdfast tls rotate -ca; without agents, add the new CA to every ca.crt, and then issue new certificates"
+	case httpsAuthority:
+		subject, connections, next = "the issuer of the HTTPS certificate", "HTTPS connections", "Add a new CA to its ca_file, and then replace its cert_file and key_file"
 	case httpsCertificate:
 		subject, connections, next = "the HTTPS certificate", "HTTPS connections", "Replace its cert_file and key_file: they are reloaded within 10 s"
 	}
@@ -85,7 +86,7 @@ func expiryProblem(name string, c *x509.Certificate, now time.Time) *api.Problem
 	p := &api.Problem{
 		Kind: string(health.Certificate), What: subject + " expires soon", Why: fmt.Sprintf("it expires at %s, after which %s to this node fail", end, connections), Next: next,
 	}
-	if left <= 0 {
+	if validity.Ended(now) {
 		p.What, p.Why, p.Failing = subject+" has expired", fmt.Sprintf("it expired at %s, and %s to this node fail", end, connections), true
 	}
 	return p
@@ -101,7 +102,7 @@ const remindEvery = 24 * time.Hour
 func (f *Frontend) measureExpiry(metrics *telemetry.Sink, now time.Time) {
 	var left []time.Duration
 	for _, c := range f.certificates() {
-		if c.name != "ca" {
+		if c.name != "ca" && c.name != httpsAuthority {
 			left = append(left, c.cert.NotAfter.Sub(now))
 		}
 	}

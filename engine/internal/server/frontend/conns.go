@@ -60,7 +60,8 @@ type connTable struct {
 // A clientConn is a connection of a client or a client node.
 type clientConn struct {
 	admission.Conn
-	counted bool // it counts for its address
+	counted bool   // it counts for its address
+	closed  func() // may be nil; guarded by the table's lock
 }
 
 func newConnTable(controller *admission.Controller, limits admission.Limits, spare int) *connTable {
@@ -111,6 +112,17 @@ func (t *connTable) find(conn net.Conn) *clientConn {
 	return t.mu.conns[conn]
 }
 
+// onRelease calls closed once the table no longer has a connection.
+func (t *connTable) onRelease(conn net.Conn, closed func()) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if cc := t.mu.conns[conn]; cc != nil {
+		cc.closed = closed
+	} else {
+		closed()
+	}
+}
+
 // add admits a new connection.
 func (t *connTable) add(fast *fastpath.Conn, relayed bool) {
 	raw, secured := unwrap(fast.Conn)
@@ -154,6 +166,9 @@ func (t *connTable) release(conn net.Conn) {
 	}
 	delete(t.mu.conns, conn)
 	cc.Release()
+	if cc.closed != nil {
+		cc.closed()
+	}
 	if cc.counted {
 		t.mu.byAddress[cc.Peer]--
 	}

@@ -24,6 +24,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/presented"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
@@ -126,6 +127,7 @@ type Frontend struct {
 
 	balancer    balancer.Tracker
 	revocations revocations
+	clients     *presented.Watch
 
 	drainer drainer
 	wg      sync.WaitGroup // the HTTP servers, and the loops of Every
@@ -146,6 +148,7 @@ func New(o Options) *Frontend {
 		admit: admission.NewController(o.Limits, o.RetryWindow, o.Logger),
 	}
 	f.opts.MetricNames.Computed = f.readFindings
+	f.clients = presented.New(o.Logger)
 	f.wan = f.newWAN()
 	f.usage = usage.New(f.Budget())
 	f.conns = newConnTable(f.admit, o.Limits, files.spare)
@@ -269,7 +272,7 @@ func (f *Frontend) Problems(now time.Time) (found []api.Problem) {
 			found = append(found, *p)
 		}
 	}
-	return found
+	return append(found, f.clients.Problems(now)...)
 }
 
 // Draining is canceled when Drain starts. Blocking queries must return then.

@@ -53,11 +53,14 @@ func (f *Frontend) serveClients(cfg wiring.Config, ln net.Listener, anyHost bool
 	s := f.newHTTP(cfg, anyHost)
 	s.Handler = f.balancer.CloseWhileDraining(s.Handler)
 	f.conns.attach(s, false)
+	var server *fastpath.Server
 	if cfg.Relay != nil { // it streams responses and uses requests after the handler returns, which the fast path does not allow
-		f.serve(fastpath.New(s, nil), ln)
+		server = fastpath.New(s, nil)
 	} else {
-		f.serve(withFastPath(&f.opts, s), ln)
+		server = withFastPath(&f.opts, s)
 	}
+	server.Handshook = f.observeHandshake
+	f.serve(server, ln)
 }
 
 // HTTPAddr returns the address of the first plain TCP listener, or the empty string.
@@ -116,7 +119,7 @@ type webServer interface {
 }
 
 // withFastPath puts the fast path for short requests in front of s, unless it is disabled.
-func withFastPath(cfg *Options, s *http.Server) webServer {
+func withFastPath(cfg *Options, s *http.Server) *fastpath.Server {
 	if cfg.DisableFastPath {
 		return fastpath.New(s, nil) // only for the State and the Account of its connections
 	}

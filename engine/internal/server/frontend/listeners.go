@@ -41,6 +41,8 @@ type Listeners struct {
 	TLS *tls.Config
 	// Certificate, if set, returns the certificate that TLS currently presents, so that its expiry is reported. It must not block.
 	Certificate func() *x509.Certificate
+	// Authority is like Certificate, for the CA in its chain that expires first.
+	Authority func() *x509.Certificate
 	// Gossip is a second host:port of the server port, for nodes that join at Consul's gossip port.
 	Gossip string
 	// Plaintext allows listeners without TLS on addresses other than loopback.

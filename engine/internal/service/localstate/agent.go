@@ -123,6 +123,7 @@ type Agent struct {
 
 		unverified  map[string]*unverified // by service; the catalog receives nothing until it is empty
 		unpermitted map[key]denial         // the result of the last audit
+		validities  validities             // replaced by each audit
 		logged      logged
 
 		charges charges

@@ -23,7 +23,7 @@ func (a *Agent) Problems() (found []api.Problem) {
 	leader := a.hasLeader()
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	for _, p := range []*api.Problem{a.syncProblemLocked(leader), a.tokenProblemLocked(), a.diskProblemLocked(), a.delayProblemLocked()} {
+	for _, p := range []*api.Problem{a.syncProblemLocked(leader), a.tokenProblemLocked(), a.expiryProblemLocked(time.Now()), a.diskProblemLocked(), a.delayProblemLocked()} {
 		if p != nil {
 			p.Kind = cmp.Or(p.Kind, string(health.Services))
 			found = append(found, *p)

@@ -96,6 +96,7 @@ func (a *Agent) retryLocked(k key) {
 // check a token only when an entry is written. For a healthy service, that may be months after the token has expired.
 func (a *Agent) audit() {
 	for wait := patience; retry.Sleep(a.ctx, wait); {
+		a.learnValidities()
 		found, err := a.findUnpermitted()
 		if wait = compareEvery; err != nil || len(found) > 0 && a.cfg.ACLs.Enforcement() == acl.Enforced {
 			wait = retryRejectedAfter

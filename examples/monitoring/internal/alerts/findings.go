@@ -180,7 +180,7 @@ var named = []Alert{
 		Name: "HoldfastCertificateEnding", Severity: health.Warning, For: "5m",
 		Findings: []Match{{Kind: health.Certificate}},
 		Summary:  "a certificate expires within a month",
-		Meaning:  "A certificate expires within 30 days, or is in the last quarter of a shorter lifetime. A host agent would have renewed its node's by now.",
+		Meaning:  "A certificate of the node, of a CA or of a client expires within 30 days, or is in the last quarter of a shorter lifetime.",
 		Guide:    rotation,
 	},
 	{
@@ -188,7 +188,7 @@ var named = []Alert{
 		Findings: []Match{{Kind: health.Certificate, Severity: health.Critical}},
 		Or:       expiredUnseen,
 		Summary:  "a certificate has expired",
-		Meaning:  "A certificate of the node has expired. Open connections stay open, and new ones fail. The plain port on the node's loopback address still works.",
+		Meaning:  "A certificate of the node or of a client has expired. Open connections stay open, and new ones fail. The plain port on the node's loopback address still works.",
 		Guide:    rotation,
 	},
 	{
@@ -204,7 +204,7 @@ var named = []Alert{
 		Name: "HoldfastBackupFailing", Severity: health.Warning, For: "10m",
 		Findings: []Match{{Kind: health.Backup, Variants: []health.Variant{""}}},
 		Summary:  "this node cannot back up the cluster",
-		Meaning:  "A server cannot access the destination of backups, so it takes none while it leads. Old backups are deleted only after a new one succeeds.",
+		Meaning:  "A server cannot access the destination of backups, or does not find those of the others there. Old backups are deleted only after a new one succeeds.",
 		Remedy:   health.RemedyBackupFailing,
 		Guide:    link{"Credentials", "guides/backup.md#credentials"},
 	},

@@ -30,6 +30,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
@@ -89,6 +90,21 @@ type Status struct {
 	FailedAt time.Time
 	// Retention is why expired archives could not be deleted after the last backup. It is nil on followers.
 	Retention error
+	// Listed is when the latest successful listing began. Seen has the latest values of Last, and must not be modified.
+	Listed time.Time
+	Seen   []api.SeenBackup
+}
+
+// maxSeen is the length of Status.Seen. With the shortest interval, it reaches back beyond another server's latest listing.
+const maxSeen = 5
+
+// setLast records the newest archive.
+func (s *Status) setLast(last Archive) {
+	s.Last = &last
+	if n := len(s.Seen); n == 0 || last.Begun.After(s.Seen[n-1].At) {
+		kept := s.Seen[max(n+1-maxSeen, 0):]
+		s.Seen = append(slices.Clip(kept), api.SeenBackup{At: last.Begun, SeenAt: time.Now()})
+	}
 }
 
 // New returns an agent. The caller must call Run.
@@ -140,6 +156,7 @@ func (a *Agent) failed(err error) {
 func (a *Agent) runOnce(ctx context.Context, leads bool, changed <-chan struct{}) (time.Duration, error) {
 	if prefix := a.cfg.Prefix(); prefix != a.prefix {
 		a.prefix, a.lastWritten = prefix, Archive{}
+		a.change(func(s *Status) { s.Seen = nil })
 	}
 	if !leads {
 		a.change(func(s *Status) { s.Retention = nil }) // the leader reports it

@@ -22,15 +22,16 @@ import (
 func (a *Agent) list(ctx context.Context, store destination.Store) ([]Archive, error) {
 	w, ctx := a.watch(ctx)
 	defer w.stop()
+	began := time.Now()
 	files, err := store.List(ctx)
 	if err != nil {
 		return nil, w.cause(err)
 	}
 	all := archives(files, a.prefix)
 	a.change(func(s *Status) {
-		s.Count, s.Last = len(all), nil
+		s.Count, s.Last, s.Listed = len(all), nil, began
 		if last, ok := newest(all, time.Now()); ok {
-			s.Last = &last
+			s.setLast(last)
 		}
 	})
 	return all, nil
@@ -85,7 +86,10 @@ func (a *Agent) backUp(ctx context.Context, store destination.Store, changed <-c
 	if err := store.Write(ctx, made.Name, fill, check); err != nil {
 		return Archive{}, w.cause(err)
 	}
-	a.change(func(s *Status) { s.Last, s.Count = &made, s.Count+1 })
+	a.change(func(s *Status) {
+		s.Count++
+		s.setLast(made)
+	})
 	return made, nil
 }
 
