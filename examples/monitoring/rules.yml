@@ -361,7 +361,7 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: a certificate expires within a month"
           description: >-
-            A certificate expires within 30 days, or is in the last quarter of a shorter lifetime. A host agent would have renewed its node's by now.
+            A certificate of the node, of a CA or of a client expires within 30 days, or is in the last quarter of a shorter lifetime.
             {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='certificate'})" $labels.cluster $labels.node | query }}
             Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
             {{- else }}
@@ -379,8 +379,8 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: a certificate has expired"
           description: >-
-            A certificate of the node has expired. Open connections stay open, and new ones fail. The plain port on the node's loopback address still
-            works.
+            A certificate of the node or of a client has expired. Open connections stay open, and new ones fail. The plain port on the node's loopback
+            address still works.
             {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='certificate',severity='critical'})" $labels.cluster $labels.node | query }}
             Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
             {{- else }}
@@ -412,7 +412,8 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: this node cannot back up the cluster"
           description: >-
-            A server cannot access the destination of backups, so it takes none while it leads. Old backups are deleted only after a new one succeeds.
+            A server cannot access the destination of backups, or does not find those of the others there. Old backups are deleted only after a new
+            one succeeds.
             {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='backup',variant=''})" $labels.cluster $labels.node | query }}
             Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
             {{- else }}
