@@ -336,7 +336,16 @@ func TestSetupRestrictsBootstrap(t *testing.T) {
 				if _, err := c.apiClientWithToken(ownerToken, "b").BootstrapACLs(ctx, ""); err != nil {
 					t.Errorf("with the owner token: %v", err)
 				}
-				c.expectResponse(c.Node("b"), "PUT /v1/acl/bootstrap?token="+ownerToken, "", http.StatusForbidden, "no longer allowed")
+				for _, token := range []string{ownerToken, "recovery"} {
+					refusal := c.expectResponse(c.Node("b"), "PUT /v1/acl/bootstrap?token="+token, "", http.StatusForbidden, "no longer allowed")
+					_, index, _ := strings.Cut(strings.TrimSuffix(refusal, ")"), "reset index: ")
+					if err := os.WriteFile(filepath.Join(c.Config("b").Stores[0].Path, "acl-bootstrap-reset"), []byte(index), 0o600); err != nil {
+						t.Fatal(err)
+					}
+					c.expectResponse(c.Node("b"), "PUT /v1/acl/bootstrap", "", http.StatusForbidden, "after a reset requires")
+					c.expectResponse(c.Node("b"), "PUT /v1/acl/bootstrap?token="+token, "", http.StatusOK, "SecretID")
+					c.expectResponse(c.Node("b"), "PUT /v1/agent/token/agent_recovery?token="+ownerToken, `{"Token": "recovery"}`, http.StatusOK, "")
+				}
 			})
 		})
 	}

@@ -96,7 +96,8 @@ policy is "deny" (acl.restrict_bootstrap). Run the command as root on a server: 
 from the host agent.
 
 If you lose the token, run this command again, write the reset index from the error to the file
-acl-bootstrap-reset in the first store's directory on the queried node, and retry.
+acl-bootstrap-reset in the first store's directory on the queried node, and retry. With
+acl.restrict_bootstrap, that needs the node's owner token or its agent recovery token.
 
   $ holdfast acl bootstrap`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {

@@ -20,6 +20,9 @@ import (
 var errBootstrapRestricted = fmt.Errorf("%w: ACL bootstrap requires a server's owner token, because %s is true: "+
 	"run holdfast acl bootstrap as root on a server, or add a holdfast_acl_token with the policy global-management", acl.ErrDenied, kv.SettingRestrictBootstrap)
 
+var errResetRestricted = fmt.Errorf("%w: ACL bootstrap after a reset requires this server's owner token or its agent recovery token, because %s is true: "+
+	"run holdfast acl bootstrap as root on this server, or send its acl.tokens.agent_recovery", acl.ErrDenied, kv.SettingRestrictBootstrap)
+
 // Bootstrap creates the first management token, if the cluster's settings allow the client to do so.
 func (e *Endpoints) Bootstrap(w http.ResponseWriter, r *http.Request, p *request.Params) error {
 	if on, _ := e.guard.Access.On(); !on { // first, because the settings that enable ACLs may also restrict the bootstrap
@@ -59,6 +62,9 @@ func (e *Endpoints) bootstrap(w http.ResponseWriter, r *http.Request, p *request
 	if done && !repeated && again != reset {
 		return fmt.Errorf("%w: ACL bootstrap no longer allowed (reset index: %d)", acl.ErrDenied, reset)
 	}
+	if done && !repeated && restrictsBootstrap(c) && !e.administersNode(request.SecretOf(r)) {
+		return errResetRestricted
+	}
 	t := api.ACLToken{
 		AccessorID: request.NewID(r.Context()), SecretID: relay.Secret(ctx), Description: "Bootstrap Token (Global Management)",
 		Policies: []api.ACLLink{{ID: acl.ManagementID, Name: acl.ManagementName}}, CreateTime: time.Now().UTC(),
@@ -88,6 +94,17 @@ func (e *Endpoints) bootstrap(w http.ResponseWriter, r *http.Request, p *request
 		ID string
 		api.ACLToken
 	}{t.SecretID, t}, p.Pretty)
+}
+
+func restrictsBootstrap(c kv.Catalog) bool {
+	settings := c.Settings()
+	return settings.Enabled(kv.SettingRestrictBootstrap) && settings.Set[kv.SettingACLDefault] == "deny"
+}
+
+// administersNode reports whether a secret is one that only this machine's administrator can have. A server without a host agent
+// has no owner token, so its recovery token counts too.
+func (e *Endpoints) administersNode(secret string) bool {
+	return e.guard.Setup.IsOwner(secret) || e.guard.Restrictions.ACL.Recovery("", secret) != nil
 }
 
 // closeBootstrap returns the operation that writes the bootstrap record, if that is missing and managed reports true.
