@@ -56,7 +56,7 @@ done | sort -u | xargs apt-get source --download-only --only-source
 END
 # shellcheck disable=SC2016 # the hook's shell expands these
 WORK=$work mmdebstrap --mode=chrootless --skip=check/chrootless --variant=extract --architectures="$arch" --keyring=$keyring \
-  --include=busybox,curl,dumb-init,base-files,mawk --extract-hook='sh -e "$WORK/hook" "$1"' \
+  --include=busybox,curl,dumb-init,gosu,jq,libcap2-bin,base-files,mawk --extract-hook='sh -e "$WORK/hook" "$1"' \
   $suite "$work/apt" "${sources[@]}" </dev/null >"$work/log" 2>&1 || {
   cat "$work/log" >&2
   skip "Debian's packages could not be downloaded. DEBIAN_SOURCES selects another mirror."

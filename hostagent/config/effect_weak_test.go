@@ -9,6 +9,7 @@ import (
 	"os"
 	"syscall"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/datadir"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
 
@@ -30,6 +31,8 @@ func observeWeaknesses(l *lab) {
 		e.write("cas/root.pem", string(cert.Root))
 	}
 	l.must(os.Chmod(a.expand("$DIR/certs/node.key"), 0o644))
+	l.must(os.Mkdir(a.expand("$DIR/data"), 0o700))
+	a.write("data/.gitkeep", "")
 	join := fmt.Sprintf(` retry_join = ["%s:$SERVER"] retry_interval = "1s" `, a.ip)
 	server := base + pair + join + `server = true bootstrap_expect = 2 `
 	a.start(server + `node_name = "a" ca_path = "$DIR/cas"`)
@@ -52,6 +55,13 @@ func observeWeaknesses(l *lab) {
 		a.await(a.get("/_status/cluster?token=root"), `"status":"healthy".*"kind":"weak_security".*`+weakness)
 	}
 	c.await(c.status, "this client node has no certificate")
+
+	// A name that an engine uses must not pass for that of an unrelated file, which it would overwrite.
+	for e, want := range map[*engine]string{a: "[.gitkeep]", c: "[]"} {
+		if got := fmt.Sprint(datadir.Unrelated(e.expand("$DIR/data"))); got != want {
+			l.Errorf("the unrelated files are %s, want %s", got, want)
+		}
+	}
 
 	c.stop(syscall.SIGKILL)
 	c.start(client)

@@ -68,7 +68,7 @@ func lacksCluster(c *config.Config) bool {
 	if len(c.Stores) == 0 {
 		return false
 	}
-	_, err := readIdentity(c, c.Stores[0].Path)
+	_, err := readIdentity(c.Stores[0].Path)
 	return errors.Is(err, store.ErrNoIdentity)
 }
 
@@ -78,7 +78,7 @@ func identifyDiscovered(c *config.Config, cfg *node.Config, log hclog.Logger) (p
 	cfg.FindServers, cfg.Gossip.Lookup = true, lookup(c.Finds.Join, c.Ports.Server, log)
 	cfg.BootstrapExpect = c.Finds.Expect
 	path := c.Stores[0].Path
-	id, err := readIdentity(c, path)
+	id, err := readIdentity(path)
 	switch {
 	case errors.Is(err, store.ErrNoIdentity) && c.StoreIDs[path] == "":
 		return true, nil

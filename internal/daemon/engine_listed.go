@@ -26,7 +26,7 @@ func identifyListed(ctx context.Context, c *config.Config, cfg *node.Config, log
 	}
 	var stored []store.Identity
 	for _, s := range c.Stores {
-		id, err := readIdentity(c, s.Path)
+		id, err := readIdentity(s.Path)
 		if err == nil {
 			stored = append(stored, id)
 		} else if !errors.Is(err, store.ErrNoIdentity) {

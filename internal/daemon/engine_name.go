@@ -35,7 +35,7 @@ func chooseName(c *config.Config) *config.Config {
 	if c.Client != nil {
 		return chooseClientName(c, machineID())
 	}
-	id, err := readIdentity(c, c.Stores[0].Path)
+	id, err := readIdentity(c.Stores[0].Path)
 	switch {
 	case err == nil && id.Node == c.Node:
 		return c

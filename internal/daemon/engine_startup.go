@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/datadir"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/defaults"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/sockerr"
 )
@@ -52,7 +53,7 @@ func keepID(c *config.Config) {
 		return
 	}
 	for _, s := range c.Stores {
-		id, err := readIdentity(c, s.Path)
+		id, err := readIdentity(s.Path)
 		if err != nil || id.Cluster != c.Cluster.Name || id.Node != c.Node {
 			continue // node.Start reports the problem
 		}
@@ -74,9 +75,14 @@ func setClusterID(c *config.Config, id string) {
 	c.Cluster.ID = id
 }
 
+// unrelatedEntries returns a function that reports whether a new store may be created next to an entry of dir.
+func unrelatedEntries(dir string) func(name string) bool {
+	return func(name string) bool { return datadir.IsUnrelated(dir, name) }
+}
+
 // readIdentity is store.Read, but treats a store that belongs to no cluster yet like an empty directory.
-func readIdentity(c *config.Config, path string) (store.Identity, error) {
-	id, err := store.ReadBeside(path, logEntries(c, path))
+func readIdentity(path string) (store.Identity, error) {
+	id, err := store.ReadBeside(path, unrelatedEntries(path))
 	if err == nil && id.ClusterID == "" {
 		return store.Identity{}, fmt.Errorf("%s: %w", path, store.ErrNoIdentity)
 	}
@@ -95,12 +101,12 @@ func initStores(c *config.Config, log hclog.Logger) error {
 		if c.StoreIDs[s.Path] != "" {
 			continue
 		}
-		_, err := store.ReadBeside(s.Path, logEntries(c, s.Path))
+		_, err := store.ReadBeside(s.Path, unrelatedEntries(s.Path))
 		if !errors.Is(err, store.ErrNoIdentity) {
 			continue // node.Start validates an existing store
 		}
 		id := store.Identity{Cluster: c.Cluster.Name, ClusterID: c.Cluster.ID, Node: c.Node, NodeID: c.NodeID, StoreID: uuid.NewString(), Defaults: defaults.Generation}
-		if err := store.CreateBeside(s.Path, id, logEntries(c, s.Path)); err != nil {
+		if err := store.CreateBeside(s.Path, id, unrelatedEntries(s.Path)); err != nil {
 			return err
 		}
 		log.Info("created a store", "path", s.Path, "id", id.StoreID)

@@ -25,9 +25,8 @@ func TestLogFileInTheDataDirectory(t *testing.T) {
 		{"/", []string{"consul.log", "consul-1798761600000000000.log"}, nil},
 		{"/logs/", []string{"logs/consul.log"}, nil},
 		{"/var/log/a.txt", []string{"var/log/a-1798761600000000000.txt"}, nil},
-		{"/consul.log", []string{"consul.log", "consul-1.log"}, store.ErrForeign},
-		{"/logs/", []string{"log/consul.log"}, store.ErrForeign},
-		{"/../consul.log", []string{"consul.log"}, store.ErrForeign},
+		{"/consul.log", []string{"consul.log", "node-id"}, store.ErrForeign},
+		{"/logs/", []string{"logs/raft/raft.db"}, store.ErrForeign},
 		{"/raft/", []string{"raft/default/lineage.json"}, store.ErrCorrupt},
 	} {
 		dir := t.TempDir()

@@ -114,10 +114,10 @@ func checkIssuer(c *config.Config) error {
 	return nil
 }
 
-// checkStores refuses a directory that has other files than those of a store, such as Consul's data, or a damaged identity.
+// checkStores refuses a directory that has the files of another store, such as Consul's, or a damaged identity.
 func checkStores(c *config.Config) error {
 	for _, s := range c.Stores {
-		if _, err := store.ReadBeside(s.Path, logEntries(c, s.Path)); errors.Is(err, store.ErrForeign) || errors.Is(err, store.ErrCorrupt) {
+		if _, err := store.ReadBeside(s.Path, unrelatedEntries(s.Path)); errors.Is(err, store.ErrForeign) || errors.Is(err, store.ErrCorrupt) {
 			return err
 		}
 	}
@@ -138,7 +138,7 @@ func (l *loader) fileChanges(said *config.Source, certificates bool) (changes []
 	if err := checkStores(c); err != nil {
 		change := changeFor(err)
 		if dir := said.File.DataDir; len(said.File.Stores) == 0 && !l.setsFlag("data_dir") {
-			change = config.Change{Why: "data_dir: " + dir + " has files that are not Holdfast's, and stays as it is", Add: fmt.Sprintf("data_dir = %q", dir+"-holdfast")}
+			change = config.Change{Why: "data_dir: " + dir + " has the files of another store, and stays as it is", Add: fmt.Sprintf("data_dir = %q", dir+"-holdfast")}
 		}
 		changes = append(changes, change)
 	}

@@ -47,6 +47,9 @@ func TestVariantPrograms(t *testing.T) {
 			[ "$(readlink "$link")" != /bin/busybox ] || busybox --list | grep -qxF "${link##*/}"
 		done
 		curl --version | grep -w https
+		echo '{"a": "b"}' | jq -e '.a | test("b")'
+		[ "$(su-exec consul id -u) $(/sbin/su-exec 7:8 id -g)" = "100 8" ]
+		setcap 2>&1 | grep -i usage
 		ls /usr/share/doc/busybox/copyright /usr/share/doc/curl/copyright /usr/share/common-licenses/GPL-2 /usr/share/doc/holdfast/LICENSE
 		setuid=$(find / -xdev -type f -perm +6000)
 		[ -z "$setuid" ]`)...)
@@ -56,6 +59,7 @@ func TestVariantPrograms(t *testing.T) {
 func TestVariantDropsRoot(t *testing.T) {
 	needImage(t)
 	data := t.TempDir()
+	writeReadable(t, filepath.Join(data, ".gitkeep"), nil)
 	args := []string{"--volume=" + data + ":/consul/data", variant, "agent", "-server", "-bootstrap-expect=1", "-client=0.0.0.0", "-ui"}
 	server := start(t, args...)
 	awaitLeader(t, server)

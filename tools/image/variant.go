@@ -26,6 +26,13 @@ var applets = []struct{ dir, names string }{
 		paste printf readlink realpath seq sha256sum sort tail tee test timeout top tr uniq unzip uptime vi wc wget which whoami xargs yes`},
 }
 
+// aliases are the other links that scripts for Consul's image need. Debian has no su-exec, but gosu takes the same arguments.
+var aliases = []entry{
+	{name: "sbin/su-exec", mode: 0o777, target: "/usr/sbin/gosu"},
+	{name: "usr/bin/su-exec", mode: 0o777, target: "/usr/sbin/gosu"},
+	{name: "usr/bin/setcap", mode: 0o777, target: "/sbin/setcap"},
+}
+
 // configureVariant makes the image start as root, which internal/cli/entrypoint drops.
 func configureVariant(c *v1.Config) {
 	c.User = ""
@@ -53,7 +60,7 @@ func debianEntries(root fs.FS) ([]entry, error) {
 			all = append(all, entry{name: group.dir + "/" + name, mode: 0o777, target: "/bin/busybox"})
 		}
 	}
-	return all, err
+	return append(all, aliases...), err
 }
 
 func checkLicences(root fs.FS) error {

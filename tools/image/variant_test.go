@@ -25,7 +25,7 @@ func TestDebianEntries(t *testing.T) {
 		modes[e.name] = e.mode
 	}
 	for name, want := range map[string]int64{
-		"bin/sh": 0o777, "usr/bin/tool": 0o755, "usr/share/doc/tool": 0o777, "usr/share/doc/base/copyright": 0o644,
+		"bin/sh": 0o777, "usr/bin/su-exec": 0o777, "usr/bin/tool": 0o755, "usr/share/doc/tool": 0o777, "usr/share/doc/base/copyright": 0o644,
 		"usr/share/common-licenses/GPL-2": 0o644, "usr/share/doc/base/changelog.gz": 0, "usr/share/man/man1/tool.1": 0,
 	} {
 		if modes[name] != want {

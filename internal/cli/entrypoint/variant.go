@@ -126,13 +126,17 @@ func dataDirFlag(args []string) (dir string) {
 	return dir
 }
 
+// isEmpty reports whether a directory has at most hidden files, such as .gitkeep.
 func isEmpty(dir string) bool {
 	entries, err := os.ReadDir(dir)
-	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return e.Name() != "lost+found" })
+	return err == nil && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool {
+		hidden := strings.HasPrefix(e.Name(), ".") && e.Type().IsRegular()
+		return !hidden && e.Name() != "lost+found"
+	})
 }
 
-// own gives the account an empty directory. Any other may be in use by its owner, and could not become a store. It follows no
-// link, which the node could have created before a restart.
+// own gives the account an empty directory. Any other may be in use by its owner. It follows no link, which the node could have
+// created before a restart.
 func (a account) own(dir string) error {
 	resolved, err := filepath.EvalSymlinks(dir)
 	if err != nil {

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/datadir"
 )
 
 var operatorResetCommand = command.Command{
@@ -81,6 +82,9 @@ func (r *reset) run(ctx context.Context, path string) error {
 	}
 	aside := path + ".reset-" + time.Now().UTC().Format("20060102T150405Z")
 	fmt.Fprintf(r.Env.Stdout, "The cluster %s remains available without this server: %s is the leader.\n%s will be renamed to %s, and the server will join as a new member.\n", others.Cluster, others.leader, path, aside)
+	if unrelated := datadir.Unrelated(path); len(unrelated) > 0 {
+		fmt.Fprintf(r.Env.Stdout, "These entries are not part of the store, but move with it. Move them back if they are needed: %q\n", unrelated)
+	}
 	if err := r.approval.Confirm(command.Question{Text: "Reset this server? Type the cluster's name.", Answer: others.Cluster}); err != nil {
 		return err
 	}

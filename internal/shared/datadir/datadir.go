@@ -1,0 +1,54 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package datadir tells the files of a store from the unrelated ones that may share a server's data directory. The engine never
+// reads, changes or deletes an unrelated file.
+package datadir
+
+import (
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+)
+
+// own has patterns for the names that an engine uses in its directory. A suffix such as .tmp may follow each.
+var own = []string{
+	"holdfast-store.json", "holdfast.lock", "raft", "side", "corrupt", "diverged.json", "services", "servers.json", "members.json", "timeline.jsonl",
+	"gossip-keyring-*", "key-proof.json", "authority.key", "acl-tokens.json", "acl-bootstrap-reset", "acl-mode.json", "known-cluster.json",
+	"node-name.json", "config-checked", "use-serf-lan",
+}
+
+// roots are names that only the directory of a store has.
+var roots = []string{
+	"holdfast-store.json",
+	"raft", "serf", "node-id", "checkpoint-signature", // Consul, Nomad and Vault
+	"member",            // etcd
+	"version-2", "myid", // ZooKeeper
+	"CURRENT", "PG_VERSION", "ibdata1", "WiredTiger", "dump.rdb", // other databases
+}
+
+// IsUnrelated reports whether an entry of dir belongs to no store. It is false for a subdirectory that is a store, because the
+// configured path may be one level too high.
+func IsUnrelated(dir, name string) bool {
+	matches := func(pattern string) bool {
+		matched, _ := filepath.Match(pattern, name) // the patterns are valid
+		return matched || strings.HasPrefix(name, pattern+".")
+	}
+	holds := func(root string) bool {
+		_, err := os.Lstat(filepath.Join(dir, name, root))
+		return err == nil
+	}
+	return !slices.ContainsFunc(own, matches) && !slices.Contains(roots, name) && !slices.ContainsFunc(roots, holds)
+}
+
+// Unrelated returns the unrelated entries of a directory, as far as it can be read.
+func Unrelated(dir string) (names []string) {
+	entries, _ := os.ReadDir(dir) // the result is only shown
+	for _, e := range entries {
+		if e.Name() != "lost+found" && IsUnrelated(dir, e.Name()) {
+			names = append(names, e.Name())
+		}
+	}
+	return names
+}
