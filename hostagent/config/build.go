@@ -65,6 +65,8 @@ func (f *File) newConfig() *Config {
 		Review:              profile.Review{Profile: f.Profile()},
 		Datacenter:          f.Datacenter,
 		LogConfigFile:       f.LogConfigFile,
+		EnableSyslog:        f.EnableSyslog,
+		SyslogFacility:      f.SyslogFacility,
 		Definitions:         f.Definitions,
 		NodeMeta:            f.NodeMeta,
 		PIDFile:             f.PIDFile,
@@ -72,6 +74,9 @@ func (f *File) newConfig() *Config {
 		ScriptChecks:        f.EnableScriptChecks,
 		LocalScriptChecks:   f.EnableLocalScriptChecks,
 		DisableHTTPFastPath: f.Performance.HTTPFastPath != nil && !*f.Performance.HTTPFastPath,
+	}
+	if !f.EnableSyslog {
+		c.ignore("enable_syslog is not true", "syslog_facility")
 	}
 	for _, r := range table.rows {
 		if why := cmp.Or(r.ignored, r.role.whyIgnored(f.isClient())); why != "" {

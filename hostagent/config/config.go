@@ -90,6 +90,11 @@ type Config struct {
 	ConvertLog bool
 	// LogConfigFile is the path of a logs.yaml, or empty. The file is reloaded on SIGHUP.
 	LogConfigFile string
+	// EnableSyslog and SyslogFacility are as in File.
+	EnableSyslog   bool
+	SyslogFacility string
+	// Missed are the results of Source.Missed, if the caller adds them.
+	Missed []api.Problem `json:",omitempty"`
 	// DerivedID is true if the cluster ID was not configured but derived from the list of servers. Every server derives
 	// the same ID.
 	DerivedID bool

@@ -24,9 +24,10 @@ var scenarios = map[string]func(*lab){
 	"views": observeViews, "Consul": observeConsul, "outputs": observeOutputs, "WAN": observeWAN, "weaknesses": observeWeaknesses,
 }
 
-// observedElsewhere lists the keys whose effect takes minutes or hours, by the test file that observes them in
-// compressed time.
+// observedElsewhere lists the keys whose effect takes minutes or hours, or leaves the test's own directories, by the test file that
+// observes them.
 var observedElsewhere = map[string][]string{
+	"../../internal/daemon/logs_test.go": {"enable_syslog", "syslog_facility"},
 	"../../internal/daemon/engine_slow_keys_test.go": {
 		"reconnect_timeout", "retry_interval", "autopilot.cleanup_dead_servers", "autopilot.server_stabilization_time",
 		"autopilot.min_quorum",

@@ -35,7 +35,7 @@ func observeWeaknesses(l *lab) {
 	a.write("data/.gitkeep", "")
 	join := fmt.Sprintf(` retry_join = ["%s:$SERVER"] retry_interval = "1s" `, a.ip)
 	server := base + pair + join + `server = true bootstrap_expect = 2 `
-	a.start(server + `node_name = "a" ca_path = "$DIR/cas"`)
+	a.start(server + `node_name = "a" ca_path = "$DIR/cas" auto_reload_config = true`)
 	b.start(server + `node_name = "b" ports { https = $HTTPS }
 		tls { internal_rpc { ca_path = "$DIR/cas" } https { ca_path = "$DIR/cas" verify_incoming = true } }`)
 	client := base + join + `node_name = "c" tls { defaults { ca_path = "$DIR/cas" } }`
@@ -54,6 +54,7 @@ func observeWeaknesses(l *lab) {
 		a.await(a.log, weakness)
 		a.await(a.get("/_status/cluster?token=root"), `"status":"healthy".*"kind":"weak_security".*`+weakness)
 	}
+	a.await(a.get("/_status/cluster?token=root"), `"status":"healthy".*"kind":"key_ignored".*auto_reload_config`)
 	c.await(c.status, "this client node has no certificate")
 
 	// A name that an engine uses must not pass for that of an unrelated file, which it would overwrite.

@@ -105,6 +105,9 @@ type File struct {
 	LogLevel string `json:"log_level,omitempty"`
 	// LogConfigFile is a logs.yaml; package logs reads it.
 	LogConfigFile string `json:"log_config_file,omitempty"`
+	// EnableSyslog also sends the log to the machine's syslog daemon. A host agent uses log_sinks instead.
+	EnableSyslog   bool   `json:"enable_syslog,omitempty"`
+	SyslogFacility string `json:"syslog_facility,omitempty"`
 
 	LeaveOnTerminate     bool `json:"leave_on_terminate,omitempty"`
 	SkipLeaveOnInterrupt bool `json:"skip_leave_on_interrupt,omitempty"`

@@ -48,6 +48,8 @@ type row struct {
 	unsupported string
 	// always is the value of an unsupported key that matches what the engine does anyway.
 	always string
+	// missed is what an operator would otherwise notice only in an incident, if the key or one that starts with it is ignored.
+	missed *consequence
 	// suggest offers the name as the correction of a misspelling, although the key is not obeyed.
 	suggest bool
 

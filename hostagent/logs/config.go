@@ -67,6 +67,9 @@ type Syslog struct {
 	Sink
 	Net, Address string
 	Facility     int
+
+	// program is set for enable_syslog, which is not in logs.yaml. It selects the format of syslog(3).
+	program string
 }
 
 // HTTP is one element of http-servers. It sends one POST per batch, with newline-delimited records.

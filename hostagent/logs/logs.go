@@ -103,7 +103,7 @@ func Open(c *Config, opts Options) (*Logs, error) {
 	for _, s := range r.all {
 		select {
 		case err := <-s.opened:
-			if err != nil && !s.optional {
+			if err != nil && s.optional == nil {
 				_ = l.Close(l.ctx) // nothing was logged yet
 				return nil, &agentapi.Error{What: "the log cannot be written", Why: fmt.Sprintf("sinks.%s: %v", s.Name, err),
 					Next: "Set file-defaults.dir to a directory that this user can write to.", Field: "sinks." + s.Name}
@@ -137,12 +137,18 @@ func (l *Logs) build(c *Config) routes {
 		s := add(f.Sink, newFileOutput(l.opts.FS, f), fileAttempts)
 		s.key, s.limit, s.stalled = f.path(), l.opts.MaxSync, l.stalled
 		if f.consul != nil { // log_file never stops a node: earlier releases ignored it, and it may be a pipe with a slow reader
-			s.optional = true
+			s.optional = &api.Problem{
+				What: "log_file " + s.key + " cannot be written",
+				Next: "Set log_file to a path that the engine's user can write to, or free up space there",
+			}
 			s.limit = 0
 		}
 	}
 	for _, s := range c.Syslog {
-		add(s.Sink, newSyslogOutput(s), serverAttempts)
+		added := add(s.Sink, newSyslogOutput(s), serverAttempts)
+		if s.program != "" {
+			added.optional = &api.Problem{What: "syslog at " + s.Address + " cannot be reached", Next: "Start the syslog daemon, or remove enable_syslog"}
+		}
 	}
 	for _, h := range c.HTTP {
 		add(h.Sink, newHTTPOutput(h), serverAttempts)
@@ -260,14 +266,14 @@ func (l *Logs) Close(ctx context.Context) error {
 // reportAfter is how long a write to a file or to standard error may take before it is a problem.
 const reportAfter = 10 * time.Second
 
-// Problems reports the files, including standard error, in which a write is blocked, and a log_file that cannot be written. It
-// reads memory only.
+// Problems reports the files, including standard error, in which a write is blocked, and a log_file or enable_syslog that cannot
+// be written. It reads memory only.
 func (l *Logs) Problems() (found []api.Problem) {
 	for _, s := range l.routes().all {
-		if err := s.failure.Load(); err != nil && s.optional {
+		if err := s.failure.Load(); err != nil && s.optional != nil {
 			found = append(found, api.Problem{
-				Kind: string(health.Other), What: "log_file " + s.key + " cannot be written", Why: (*err).Error(),
-				Next: "Set log_file to a path that the engine's user can write to, or free up space there. The node keeps serving, and retries with its next log line",
+				Kind: string(health.Other), What: s.optional.What, Why: (*err).Error(),
+				Next: s.optional.Next + ". The node keeps serving, and retries with its next log line",
 			})
 		}
 		since := s.busySince.Load()

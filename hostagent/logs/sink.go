@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
@@ -45,8 +46,8 @@ type sink struct {
 	key      string
 	out      output
 	attempts int
-	// optional means that the process starts even if the output cannot be opened.
-	optional bool
+	// optional is set if the process starts even if the output cannot be opened. It describes that failure, except for the reason.
+	optional *api.Problem
 	// limit is the longest time that one write may take, or 0 for no limit. stalled is called when it is exceeded.
 	limit   time.Duration
 	stalled func(*sink)
@@ -175,7 +176,7 @@ func (s *sink) run(ctx context.Context, after []<-chan struct{}) {
 	}
 	err := s.watched(func() error { return s.out.open(ctx) })
 	healthy := err == nil
-	if !healthy && s.optional {
+	if !healthy && s.optional != nil {
 		s.failed(s, err)
 	}
 	s.opened <- err

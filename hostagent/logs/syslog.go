@@ -52,9 +52,12 @@ func (o *syslogOutput) write(ctx context.Context, batch []record) (int, error) {
 	stream := strings.HasPrefix(o.Net, "tcp") || c.RemoteAddr().Network() == "unix"
 	for i, r := range batch {
 		m := o.message(r)
-		if stream {
+		switch {
+		case stream && o.program != "":
+			m = append(m, '\n')
+		case stream:
 			m = append(fmt.Appendf(nil, "%d ", len(m)), m...)
-		} else {
+		default:
 			m = m[:min(len(m), maxDatagram)]
 		}
 		if _, err := c.Write(m); err != nil {
@@ -84,6 +87,9 @@ func (o *syslogOutput) message(r record) []byte {
 		if _, rest, ok := bytes.Cut(m, []byte("]")); ok {
 			m = bytes.TrimLeft(rest, " ")
 		}
+	}
+	if o.program != "" {
+		return append(o.localHeader(r), m...)
 	}
 	h := fmt.Appendf(nil, "<%d>1 %s %s holdfast %d - - ", o.Facility*8+severity(r.level), r.at.UTC().Format("2006-01-02T15:04:05.000000Z07:00"), o.host, o.pid)
 	return append(h, m...)

@@ -208,8 +208,8 @@ func headers(field *map[string]string) valueReader {
 
 // facilities are RFC 5424's, by the names of syslog(3).
 var facilities = map[string]int{
-	"user": 1, "daemon": 3, "syslog": 5, "local0": 16, "local1": 17, "local2": 18, "local3": 19,
-	"local4": 20, "local5": 21, "local6": 22, "local7": 23,
+	"kern": 0, "user": 1, "mail": 2, "daemon": 3, "auth": 4, "syslog": 5, "lpr": 6, "news": 7, "uucp": 8, "cron": 9, "authpriv": 10, "ftp": 11,
+	"local0": 16, "local1": 17, "local2": 18, "local3": 19, "local4": 20, "local5": 21, "local6": 22, "local7": 23,
 }
 
 func facility(field *int) valueReader {

@@ -46,7 +46,7 @@ key that cannot be enforced prevents startup, unless the engine listens on loopb
   $ holdfast engine -dev
 
 The flags of "consul agent" set the same keys as in Consul, and override files. Those that are not
-listed below, such as -ui and -syslog, are accepted without effect. Keys:
+listed below, such as -ui, are accepted without effect. Keys:
 
   node_name, node_id, cluster { name, id }, bind_addr, advertise_addr, client_addr, locality
   http_hosts = ["name" …]            allowed host names of the plain HTTP API
@@ -156,7 +156,7 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 		env: env, owner: owner, load: load, sinks: sinks, stalled: stalled, onLogStall: onLogStall, memory: memory, signals: signals,
 		unlocked: stayResident(pacing, log),
 	}
-	return restartForRepairs(ctx, signals, log, func() { notifyReady(env, log) }, func(again bool) error {
+	err = restartForRepairs(ctx, signals, log, func() { notifyReady(env, log) }, func(again bool) error {
 		if again {
 			switch next, err := p.loadAgain(); {
 			case err == nil:
@@ -178,6 +178,10 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 		}
 		return err
 	})
+	if err != nil && (c.EnableSyslog || c.LogFile != "") { // a unit with such a log often discards standard error
+		log.Error("the engine exits", "error", err)
+	}
+	return err
 }
 
 // A process holds the state that survives when an engine restarts in place, to repair itself or to follow a rebuilt cluster.

@@ -67,6 +67,7 @@ var consulFlags = []struct {
 	{"default-query-time", "default_query_time", scalar, "default `duration` of a blocking query"},
 	{"max-query-time", "max_query_time", scalar, "maximum `duration` of a blocking query"},
 	{"log-level", "log_level", scalar, "minimum log `level`"},
+	{"syslog", "enable_syslog", boolean, "also send the log to the machine's syslog daemon"},
 	{"log-json", "log_json", boolean, "write the log as JSON"},
 	{"log-file", "log_file", scalar, "`file` that also receives the log"},
 	{"log-rotate-bytes", "log_rotate_bytes", scalar, "`size` at which that file is rotated"},
@@ -79,7 +80,7 @@ var consulFlags = []struct {
 	{"protocol", "protocol", scalar, ""}, {"raft-protocol", "raft_protocol", scalar, ""},
 	{"retry-interval-wan", "retry_interval_wan", scalar, ""}, {"retry-max", "retry_max", scalar, ""},
 	{"retry-max-wan", "retry_max_wan", scalar, ""}, {"serf-lan-bind", "serf_lan", scalar, ""},
-	{"syslog", "enable_syslog", boolean, ""}, {"ui", "ui", boolean, ""},
+	{"ui", "ui", boolean, ""},
 	{"ui-content-path", "ui_content_path", scalar, ""}, {"ui-dir", "ui_dir", scalar, ""},
 }
 

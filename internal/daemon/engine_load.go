@@ -132,6 +132,7 @@ func (l *loader) completeWith(said *config.Source, build func(*config.File) (*co
 	dropUnsupportedWatches(c)
 	c.Invalid = dropInvalid(c)
 	c.Running = report
+	c.Missed = said.Missed(c)
 	if l.input.Federate {
 		c.Unfederated = append(c.Unfederated, said.Unfederated(c)...)
 	}

@@ -39,6 +39,7 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 	n.Timing.SnapshotThreshold, n.Timing.SnapshotInterval, n.Timing.TrailingLogs = c.Snapshots.Threshold, c.Snapshots.Interval, c.Snapshots.Trailing
 	n.RetryWindow, n.Times = c.Times.Hold, httpapi.Times{SessionTTLMin: c.Times.SessionTTLMin, Wait: c.Times.Wait, MaxWait: c.Times.MaxWait}
 	n.Restrictions, n.ConfigProblems = restrictionsOf(c), append(unenforcedKeys(c), problemsOf(c.Review.Admitted)...)
+	n.ConfigProblems = append(n.ConfigProblems, c.Missed...)
 	for _, u := range c.Unfederated {
 		n.ConfigProblems = append(n.ConfigProblems, api.Problem{Kind: string(health.Other), What: u.Key + " has no effect", Why: u.Why, Next: u.Next})
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 const logMaxSyncVariable = "HOLDFAST_LOG_MAX_SYNC_DURATION"
@@ -27,7 +28,8 @@ const logMaxSyncVariable = "HOLDFAST_LOG_MAX_SYNC_DURATION"
 const logFlushTimeout = time.Second
 
 // logsHelp is appended to the help of the commands that run an engine.
-const logsHelp = `Logs go to standard error, to log_file, and to the sinks in logs.yaml, which uses CockroachDB's keys:
+const logsHelp = `Logs go to standard error, to log_file, to syslog with enable_syslog and syslog_facility, and to the
+sinks in logs.yaml, which uses CockroachDB's keys:
 
   file-defaults:
     dir: /var/log/holdfast        # default: "logs" next to this file
@@ -109,6 +111,13 @@ func readLogs(c *config.Config) (sinks *logs.Config, err error) {
 		}
 	}
 	warnings, err := sinks.AddOptions(&c.Options)
+	if c.EnableSyslog {
+		program := "holdfast"
+		if c.Review.Profile == profile.Consul { // the rules of syslog daemons select by this name
+			program = profile.ConsulName
+		}
+		warnings = append(warnings, sinks.AddSyslog(program, c.SyslogFacility)...)
+	}
 	c.Warnings = append(c.Warnings, warnings...)
 	return sinks, err
 }

@@ -5,13 +5,20 @@ package daemon
 
 import (
 	"errors"
+	"io"
+	"net"
 	"os"
 	"path/filepath"
+	"regexp"
 	"testing"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // Each case has the files that an earlier attempt to start has left in the data directory, or those of someone else.
@@ -52,6 +59,42 @@ func TestLogFileInTheDataDirectory(t *testing.T) {
 		}
 		if _, err := store.Read(dir); !errors.Is(err, tc.want) {
 			t.Errorf("%s with %v: reading the store returns %v, want %v", tc.logFile, tc.files, err, tc.want)
+		}
+	}
+}
+
+func TestSyslog(t *testing.T) {
+	c := loadFlags(t, "-data-dir", t.TempDir(), "-hcl", `enable_syslog = true syslog_facility = "LOCAL3"`)
+	c.Review.Profile = profile.Consul
+	to, err := readLogs(c)
+	if err != nil || len(to.Syslog) != 1 {
+		t.Fatalf("the sinks are %+v, %v", to, err)
+	}
+	socket := filepath.Join(t.TempDir(), "log")
+	to.Syslog[0].Address = socket
+	sinks, err := logs.Open(to, logs.Options{Level: hclog.Info, Stderr: io.Discard})
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = sinks.Close(t.Context()) }()
+	sinks.Logger().Info("lost")
+	if !wait.Until(time.Millisecond, time.Minute, func() bool { return len(sinks.Problems()) == 1 }) {
+		t.Fatal("a missing syslog daemon is not reported")
+	}
+
+	daemon, err := net.ListenPacket("unixgram", socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer func() { _ = daemon.Close() }()
+	sinks.Logger().Info("hello")
+	if err := daemon.SetDeadline(time.Now().Add(time.Minute)); err != nil {
+		t.Fatal(err)
+	}
+	want := regexp.MustCompile(`^<157>\w{3} [ \d]\d \d\d:\d\d:\d\d consul\[\d+\]: hello$`)
+	for message, n := make([]byte, 4096), 0; !want.Match(message[:n]); {
+		if n, _, err = daemon.ReadFrom(message); err != nil {
+			t.Fatal(err)
 		}
 	}
 }
