@@ -89,6 +89,9 @@ type TimelineEvent struct {
 	Action string `json:"action,omitempty"`
 	// Change is what an undo of the event reverts. It is zero unless the history of keys recorded it, which may have lost it since.
 	Change ChangeID `json:"change,omitzero"`
+	// Restore is the command line that returns a policy, a role or a binding rule to its version before the event, which it has as
+	// JSON. Only the newest events keep it, up to 4 MiB in all.
+	Restore string `json:"restore,omitempty"`
 
 	Setting *SettingChange `json:"setting,omitempty"`
 	Check   *CheckChange   `json:"check,omitempty"`

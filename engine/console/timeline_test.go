@@ -5,6 +5,7 @@ package console_test
 
 import (
 	"net/url"
+	"regexp"
 	"strconv"
 	"testing"
 )
@@ -17,6 +18,8 @@ func TestBrowserTimeline(t *testing.T) {
 	s.call("PUT", "/v1/catalog/register", `{"Node": `+quote(markup)+`, "Address": "192.0.2.1", "Check": {"Name": "disk", "Status": "critical"}}`)
 	s.call("PUT", "/v1/kv/"+url.PathEscape(markup+"/k"), "v")
 	s.call("DELETE", "/v1/kv/"+url.PathEscape(markup)+"?recurse", "")
+	policy := s.call("PUT", "/v1/acl/policy", `{"Name": "mistake", "Description": `+quote(markup)+`}`)
+	s.call("DELETE", "/v1/acl/policy/"+regexp.MustCompile(`"ID":"(.*?)"`).FindStringSubmatch(policy)[1], "")
 	for _, i := range []int{0, 3} { // a light desktop and a dark phone
 		look := looks[i]
 		t.Run(look.name, func(t *testing.T) {
@@ -30,6 +33,7 @@ func TestBrowserTimeline(t *testing.T) {
 			p.logIn()
 			p.shows("A recursive deletion of " + strconv.Quote(markup) + " removed 1 key.")
 			p.shows("through node web-1")
+			p.shows("holdfast acl policy restore")
 			p.shows(markup)
 			p.until(`document.querySelector("tbody time")?.textContent.endsWith("Z")`)
 			if eval[bool](p, `document.querySelector("img, #hit") !== null`) {

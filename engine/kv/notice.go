@@ -38,6 +38,7 @@ type Notice struct {
 
 	session      string
 	row, service []byte // the value of a session's row, or the JSON of a node, a check or an object; that of a service
+	former       []byte // the JSON of an ACL object before its change
 	from, to     string // the status of a check, or the value of a setting
 }
 

@@ -35,9 +35,17 @@ func (n *Notice) Label() string {
 	return shortDescription(object.Description)
 }
 
+// Former returns the JSON of an ACL object before its change, which must not be modified. It is nil if the object is new or the same.
+func (n *Notice) Former() []byte {
+	if !n.Removed && bytes.Equal(n.former, n.row) {
+		return nil
+	}
+	return n.former
+}
+
 // noticeACL compares an ACL object before and after a change. next is nil for a deletion. Logins are routine, and are omitted.
 func (t *txn) noticeACL(name []byte, was, next *catalogRow) {
-	n := Notice{Kind: api.TimelineACL, Name: string(name), Again: was.json != nil, Removed: next == nil, row: was.json}
+	n := Notice{Kind: api.TimelineACL, Name: string(name), Again: was.json != nil, Removed: next == nil, row: was.json, former: was.json}
 	if next != nil {
 		n.row = bytes.Clone(next.json) // it aliases the entry
 	}

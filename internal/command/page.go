@@ -36,6 +36,15 @@ func (p *Page) Flush() error {
 	return err
 }
 
+// Verbatim prints the page, and then a line that must not be wrapped, such as a command to copy.
+func (p *Page) Verbatim(line string) error {
+	if err := p.Flush(); err != nil {
+		return err
+	}
+	_, err := io.WriteString(p.out, line+"\n")
+	return err
+}
+
 // wrapLine breaks a line at spaces. Only a word that does not fit on a line of its own is broken, preferably after a slash.
 func wrapLine(line string, width int) string {
 	if width <= len(hangingIndent) {

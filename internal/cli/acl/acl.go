@@ -148,11 +148,15 @@ const maxRules = 128 << 10
 
 // textOf resolves an argument that is the text itself, @FILE, or "-" for standard input.
 func textOf(env *command.Env, given string) (string, error) {
+	return limitedTextOf(env, given, maxRules)
+}
+
+func limitedTextOf(env *command.Env, given string, limit int64) (string, error) {
 	if file, ok := strings.CutPrefix(given, "@"); ok {
-		return readText(env, file, maxRules)
+		return readText(env, file, limit)
 	}
 	if given == "-" {
-		return readText(env, given, maxRules)
+		return readText(env, given, limit)
 	}
 	return given, nil
 }

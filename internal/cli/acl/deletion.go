@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrestore"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
@@ -20,8 +21,12 @@ type deletion struct {
 	// object names it, as in "the policy app".
 	object string
 	// users describes what else is affected. It may be nil.
-	users  func(context.Context) ([]string, error)
-	remove func(context.Context) error
+	users func(context.Context) ([]string, error)
+	// alwaysSurveyed means that users is cheap enough for a script.
+	alwaysSurveyed bool
+	remove         func(context.Context) error
+	// restore is the command that brings it back, if there is one.
+	restore string
 	// done is printed on success.
 	done string
 	// kind and id name the object in Consul's message.
@@ -36,7 +41,7 @@ func deleteAction(env *command.Env, flags *flag.FlagSet, lookUp func(context.Con
 		return t.Perform(ctx, approval, func(ctx context.Context, c *api.Client) (command.Change, error) {
 			d, err := lookUp(ctx, c)
 			change := command.Change{Question: command.Question{Effects: []string{"This deletes " + d.object + "."}, Text: "Delete it?"}}
-			if approval.Prompts() { // a script may delete thousands of objects, and each survey lists all tokens
+			if approval.Prompts() || d.alwaysSurveyed { // a script may delete thousands of objects, and other surveys list all tokens
 				change.Survey = d.users
 			}
 			change.Apply = func(ctx context.Context) error {
@@ -47,6 +52,9 @@ func deleteAction(env *command.Env, flags *flag.FlagSet, lookUp func(context.Con
 					d.done = fmt.Sprintf("%s %q deleted successfully", d.kind, d.id)
 				}
 				fmt.Fprintln(env.Stdout, d.done)
+				if d.restore != "" {
+					printRestore(env, d.restore)
+				}
 				return nil
 			}
 			return change, err
@@ -72,25 +80,14 @@ func tokenDeletion(c *api.Client, t api.ACLToken) deletion {
 
 func policyDeletion(c *api.Client, p api.ACLPolicy) deletion {
 	return deletion{
-		object: "the policy " + p.Name,
-		users: func(ctx context.Context) ([]string, error) {
-			roles, err := c.ACLRoles(ctx)
-			if err != nil {
-				return nil, err
-			}
-			roles = slices.DeleteFunc(roles, func(r api.ACLRole) bool { return !linksTo(r.Policies, p.ID) })
-			tokens, err := countTokens(ctx, c, func(t *api.ACLToken) bool {
-				return linksTo(t.Policies, p.ID) || slices.ContainsFunc(roles, func(r api.ACLRole) bool { return linksTo(t.Roles, r.ID) })
-			})
-			if err != nil {
-				return nil, err
-			}
-			return []string{fmt.Sprintf("%s and %s lose its permissions.", tokens, command.Count(len(roles), "role"))}, nil
-		},
-		remove: func(ctx context.Context) error { return c.DeleteACLPolicy(ctx, p.ID) },
-		kind:   "Policy",
-		id:     p.ID,
-		done:   "Deleted the policy " + p.Name + ".",
+		object:         "the policy " + p.Name,
+		users:          func(ctx context.Context) ([]string, error) { return dependentsOf(ctx, c, p.ID) },
+		alwaysSurveyed: true,
+		restore:        aclrestore.Command(p),
+		remove:         func(ctx context.Context) error { return c.DeleteACLPolicy(ctx, p.ID) },
+		kind:           "Policy",
+		id:             p.ID,
+		done:           "Deleted the policy " + p.Name + ".",
 	}
 }
 
@@ -104,10 +101,11 @@ func roleDeletion(c *api.Client, r api.ACLRole) deletion {
 			}
 			return []string{"It is removed from " + tokens + "."}, nil
 		},
-		remove: func(ctx context.Context) error { return c.DeleteACLRole(ctx, r.ID) },
-		kind:   "Role",
-		id:     r.ID,
-		done:   "Deleted the role " + r.Name + ".",
+		remove:  func(ctx context.Context) error { return c.DeleteACLRole(ctx, r.ID) },
+		restore: aclrestore.Command(r),
+		kind:    "Role",
+		id:      r.ID,
+		done:    "Deleted the role " + r.Name + ".",
 	}
 }
 
@@ -134,11 +132,12 @@ func authMethodDeletion(c *api.Client, name string) deletion {
 
 func bindingRuleDeletion(c *api.Client, r api.ACLBindingRule) deletion {
 	return deletion{
-		object: fmt.Sprintf("the binding rule %s, by which logins with %s get the %s %s", r.ID, r.AuthMethod, r.BindType, r.BindName),
-		remove: func(ctx context.Context) error { return c.DeleteACLBindingRule(ctx, r.ID) },
-		kind:   "Binding rule",
-		id:     r.ID,
-		done:   "Deleted the binding rule " + r.ID + ".",
+		object:  fmt.Sprintf("the binding rule %s, by which logins with %s get the %s %s", r.ID, r.AuthMethod, r.BindType, r.BindName),
+		remove:  func(ctx context.Context) error { return c.DeleteACLBindingRule(ctx, r.ID) },
+		restore: aclrestore.Command(r),
+		kind:    "Binding rule",
+		id:      r.ID,
+		done:    "Deleted the binding rule " + r.ID + ".",
 	}
 }
 

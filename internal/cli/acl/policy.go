@@ -120,6 +120,7 @@ var aclPolicyUpdateCommand = command.Command{
 			if err != nil {
 				return p, err
 			}
+			before := p
 			if *noMerge {
 				p = api.ACLPolicy{ID: p.ID, Name: p.Name}
 			}
@@ -137,7 +138,12 @@ var aclPolicyUpdateCommand = command.Command{
 				p.Description = *description
 			}
 			p.Name = cmp.Or(*name, p.Name)
-			return c.SetACLPolicy(ctx, p)
+			p, err = c.SetACLPolicy(ctx, p)
+			if err == nil {
+				warnIfEmptied(ctx, env, c, &before, &p)
+				printWayBack(env, before, p)
+			}
+			return p, err
 		})
 	},
 }

@@ -123,6 +123,7 @@ var aclRoleUpdateCommand = command.Command{
 			if err != nil {
 				return r, err
 			}
+			stored := r
 			if *noMerge {
 				r = api.ACLRole{ID: r.ID, Name: r.Name}
 			}
@@ -132,7 +133,11 @@ var aclRoleUpdateCommand = command.Command{
 				mergeRole(&before, &r)
 			}
 			r.Name = cmp.Or(*name, r.Name)
-			return c.SetACLRole(ctx, r)
+			r, err = c.SetACLRole(ctx, r)
+			if err == nil {
+				printWayBack(env, stored, r)
+			}
+			return r, err
 		}, printRole)
 	},
 }

@@ -99,8 +99,13 @@ var bindingRuleUpdateCommand = command.Command{
 			if err != nil {
 				return r, err
 			}
+			before := r
 			apply(&r)
-			return c.SetACLBindingRule(ctx, r)
+			r, err = c.SetACLBindingRule(ctx, r)
+			if err == nil {
+				printWayBack(env, before, r)
+			}
+			return r, err
 		}, printRule)
 	},
 }

@@ -25,8 +25,9 @@ var eventsCommand = command.Command{
 	Help: `Shows the cluster's timeline, the oldest event first: elections, outages, stalls, exits, repairs,
 findings of the status, membership, settings, ACL changes, restores, changes of many keys,
 deregistrations, failed checks and lost locks. A change has its author and, if the history of keys
-has recorded it, the command that undoes it. It needs no leader. Events about keys, services and
-clients require a token that may read them. To fire a user event, see holdfast event.
+has recorded it, the command that undoes it. That of a policy, a role or a binding rule has the
+command that restores it. It needs no leader. Events about keys, services, ACLs and clients require
+a token that may read them. To fire a user event, see holdfast event.
 
   $ holdfast events -since 2h
   $ holdfast events -kind stall,exit -node b
@@ -113,6 +114,12 @@ func printEvents(page *command.Page, events []api.TimelineEvent) error {
 		}
 		if !e.Change.IsZero() {
 			printable.Fprintf(page, "    To undo this: %s\n", e.Change.UndoCommand(e.Partition))
+		}
+		if e.Restore == "" {
+			continue
+		}
+		if err := page.Verbatim("    To restore the earlier version: " + printable.Line(e.Restore)); err != nil {
+			return err
 		}
 	}
 	return page.Flush()

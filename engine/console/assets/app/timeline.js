@@ -26,6 +26,8 @@
 
   const undo = ({ change, partition }) => change && link(`Undo change ${change}`, "undo", { change, partition });
 
+  const restore = (e) => e.restore && [note("To restore the earlier version:"), h("pre", { class: "command", tabindex: 0 }, e.restore)];
+
   // Each of these makes the list incomplete.
   const caveats = (t) => [
     ...(t.missing ?? []).map((m) => `The latest events of server ${m.node} may be missing: ${m.error}.`),
@@ -40,7 +42,7 @@
       Kind: (e) => link(e.kind, "timeline", { kind: e.kind, node, subject, accessor }),
       Node: (e) => (e.node ? link(e.node, "timeline", { kind, node: e.node, subject, accessor }) : "–"),
       Event: (e) => [e.summary[0].toUpperCase() + e.summary.slice(1), e.detail ? ": " + e.detail : "", ".",
-        note(e.author && [author(e.author), " ", e.author.accessor && !accessor && link("All events of this token", "timeline", { accessor: e.author.accessor })]), note(e.span?.ongoing && e.remedy), note(undo(e))],
+        note(e.author && [author(e.author), " ", e.author.accessor && !accessor && link("All events of this token", "timeline", { accessor: e.author.accessor })]), note(e.span?.ongoing && e.remedy), note(undo(e)), restore(e)],
     }, (e) => [e.kind, e.node, e.summary, e.detail, e.author && author(e.author)].join(" "));
     const selection = [kind && `of the kind ${kind}`, node && `about node ${node}`, subject && `about ${subject}`, accessor && `by the token ${accessor}`].filter(Boolean);
     const notes = h("div");

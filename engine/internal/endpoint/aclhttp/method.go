@@ -126,7 +126,9 @@ func (e *Endpoints) BindingRule(w http.ResponseWriter, r *http.Request, p *reque
 	switch {
 	case r.Method == http.MethodDelete:
 		return e.deleteByID(w, r, p, c, "binding rule", acl.RulePrefix)
-	case !exists && (p.Rest != "" || r.Method == http.MethodGet):
+	case restores(r) && !isID(p.Rest):
+		return errRestoredID
+	case !exists && (p.Rest != "" || r.Method == http.MethodGet) && !restores(r):
 		return notFound("binding rule")
 	case r.Method == http.MethodGet:
 		return request.WriteJSON(w, was, p.Pretty)

@@ -76,7 +76,9 @@ func (e *Endpoints) Policy(w http.ResponseWriter, r *http.Request, p *request.Pa
 	p.Rest = strings.ToLower(p.Rest)
 	was, there := acl.Policy(c, p.Rest)
 	switch {
-	case p.Rest != "" && !there && r.Method != http.MethodDelete:
+	case restores(r) && !isID(p.Rest):
+		return errRestoredID
+	case p.Rest != "" && !there && r.Method != http.MethodDelete && !restores(r):
 		return notFound("policy")
 	case r.Method == http.MethodGet:
 		return request.WriteJSON(w, was, p.Pretty)
@@ -125,7 +127,7 @@ func (e *Endpoints) Policy(w http.ResponseWriter, r *http.Request, p *request.Pa
 	}
 	op, err := object(acl.PolicyPrefix, policy.ID, acl.PolicyAlias(policy.Name), policy, was.ModifyIndex)
 	if err == nil {
-		err = e.changeACL(r.Context(), taken, op)
+		err = e.changeACL(r.Context(), taken, asUpdate(op, restores(r) && !there)...)
 	}
 	if err != nil {
 		return err

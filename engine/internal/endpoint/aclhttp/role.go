@@ -68,7 +68,9 @@ func (e *Endpoints) Role(w http.ResponseWriter, r *http.Request, p *request.Para
 	p.Rest = strings.ToLower(p.Rest)
 	was, there := acl.Role(c, p.Rest)
 	switch {
-	case p.Rest != "" && !there && r.Method != http.MethodDelete:
+	case restores(r) && !isID(p.Rest):
+		return errRestoredID
+	case p.Rest != "" && !there && r.Method != http.MethodDelete && !restores(r):
 		return notFound("role")
 	case r.Method == http.MethodGet:
 		was.Policies = currentLinks(c, was.Policies, policyOf)
@@ -91,7 +93,11 @@ func (e *Endpoints) Role(w http.ResponseWriter, r *http.Request, p *request.Para
 	if err := checkName("Role", role.Name, aclrules.CheckRoleName); err != nil {
 		return err
 	}
-	if role.Policies, err = resolveLinks(c, "policy", role.Policies, policyOf); err != nil {
+	find := policyOf
+	if restores(r) {
+		find = policyOrDeleted
+	}
+	if role.Policies, err = resolveLinks(c, "policy", role.Policies, find); err != nil {
 		return err
 	}
 	if err := checkIdentities(role.ServiceIdentities, role.NodeIdentities); err != nil {
@@ -112,7 +118,7 @@ func (e *Endpoints) Role(w http.ResponseWriter, r *http.Request, p *request.Para
 	auditTemplates(r.Context(), role.TemplatedPolicies)
 	op, err := object(acl.RolePrefix, role.ID, acl.RoleAlias(role.Name), role, was.ModifyIndex)
 	if err == nil {
-		ops := append(closeBootstrapForRole(c, role.ID, slices.Concat(was.Policies, role.Policies)), op)
+		ops := append(closeBootstrapForRole(c, role.ID, slices.Concat(was.Policies, role.Policies)), asUpdate(op, restores(r) && !there)...)
 		err = e.changeACL(r.Context(), fmt.Sprintf("Invalid Role: A Role with Name %q already exists", role.Name), ops...)
 	}
 	if err != nil {

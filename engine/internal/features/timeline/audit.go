@@ -69,5 +69,8 @@ func (t *Timeline) hideSecrets(records []record) {
 		for _, text := range texts {
 			*text = t.cfg.HideSecrets(*text)
 		}
+		if hidden := t.cfg.HideSecrets(r.Restore); hidden != r.Restore {
+			r.Restore, r.Detail = hidden, "the earlier version contained the secret of a token, which its command lacks"
+		}
 	}
 }

@@ -185,6 +185,7 @@ func describeACL(e *api.TimelineEvent, n *kv.Notice) {
 	verb := either(n.Removed, "delete", either(n.Again, "update", "create"))
 	e.Action = "acl." + strings.ReplaceAll(noun, " ", "_") + "." + verb
 	e.Subject = either(of.named, label, id)
+	e.Restore = restoreCommand(prefix+"/", n.Former())
 	switch {
 	case of.named:
 		e.Summary = fmt.Sprintf("the %s %q was %sd", noun, label, verb)

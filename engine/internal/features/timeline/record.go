@@ -41,7 +41,9 @@ func merge(have, other *record) *record {
 		next = *other
 	}
 	next.Author = cmp.Or(have.Author, other.Author)
-	if !newer && next.Author == have.Author {
+	next.Restore = cmp.Or(have.Restore, other.Restore) // a server of 0.5.0 omits it
+	next.Detail = either(have.Restore == "" && other.Restore != "", other.Detail, next.Detail)
+	if !newer && next.Author == have.Author && next.Restore == have.Restore {
 		return nil
 	}
 	return &next

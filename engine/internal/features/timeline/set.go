@@ -85,6 +85,9 @@ func (s *set) put(r record) bool {
 	}
 	s.revision++
 	next.revision = s.revision
+	if next.Restore != "" {
+		s.trimRestores(of)
+	}
 	return true
 }
 

@@ -1,0 +1,59 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package aclrestore formats the command that returns a policy, a role or a binding rule to an earlier version. The servers put it
+// into events, and the command line prints it.
+package aclrestore
+
+import (
+	"encoding/json"
+	"fmt"
+	"strings"
+	"unicode/utf16"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+// maxArgument is below the 128 KiB that Linux allows for one argument of a program.
+const maxArgument = 100 << 10
+
+// An Object is an ACL object that can be restored.
+type Object interface {
+	api.ACLPolicy | api.ACLRole | api.ACLBindingRule
+}
+
+// Command returns one line of printable ASCII for a POSIX shell. The object is a single word in it, whatever its texts contain.
+func Command[T Object](object T) string {
+	var noun string
+	switch o := any(&object).(type) {
+	case *api.ACLPolicy:
+		noun, o.Hash, o.CreateIndex, o.ModifyIndex = "policy", "", 0, 0
+	case *api.ACLRole:
+		noun, o.Hash, o.CreateIndex, o.ModifyIndex = "role", "", 0, 0
+	case *api.ACLBindingRule:
+		noun, o.CreateIndex, o.ModifyIndex = "binding-rule", 0, 0
+	}
+	text, _ := json.Marshal(object) // it cannot fail for these types
+	word := quote(strings.Replace(string(text), `,"CreateIndex":0,"ModifyIndex":0}`, "}", 1))
+	if len(word) > maxArgument {
+		return fmt.Sprintf("printf %%s %s | holdfast acl %s restore -", word, noun)
+	}
+	return fmt.Sprintf("holdfast acl %s restore %s", noun, word)
+}
+
+// quote puts JSON into single quotes. The characters that it escapes can occur only within the strings of the JSON.
+func quote(text string) string {
+	var word strings.Builder
+	word.WriteByte('\'')
+	for _, r := range text {
+		if ' ' <= r && r <= '~' && r != '\'' {
+			word.WriteRune(r)
+			continue
+		}
+		for _, unit := range utf16.AppendRune(nil, r) {
+			fmt.Fprintf(&word, `\u%04x`, unit)
+		}
+	}
+	word.WriteByte('\'')
+	return word.String()
+}
