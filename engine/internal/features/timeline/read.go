@@ -30,6 +30,7 @@ func (t *Timeline) Read(ctx context.Context, q api.TimelineQuery, visible func(*
 
 	t.mu.Lock()
 	records, running := t.mu.set.of(kinds...), t.runningLocked()
+	wholes := t.mu.set.of(api.TimelineWrite, api.TimelineDeletion)
 	out.Dropped = slices.DeleteFunc(t.mu.set.dropped(), func(d api.DroppedEvents) bool {
 		return !slices.Contains(kinds, d.Kind) || d.Latest.Before(q.Since)
 	})
@@ -47,6 +48,7 @@ func (t *Timeline) Read(ctx context.Context, q api.TimelineQuery, visible func(*
 	if excess := len(out.Events) - cmp.Or(q.Limit, api.DefaultTimelineLimit); excess > 0 {
 		out.Events, out.More = out.Events[excess:], true
 	}
+	markParts(out.Events, wholes, visible)
 	return out
 }
 

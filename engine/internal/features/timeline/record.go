@@ -58,9 +58,7 @@ type topic struct {
 func (r *record) topic() topic {
 	switch {
 	case r.Action == actionBurst || r.Action == actionDeleteKeys || r.Action == actionRun: // routine for some clients, under any prefix
-		by := cmp.Or(r.Author, &api.TimelineAuthor{})
-		address, _ := netip.ParseAddr(by.Address) // it may be absent
-		return topic{r.Action, r.Partition, kv.Author{Accessor: by.Accessor, Node: by.Node, Address: address}.Writer()}
+		return topic{r.Action, r.Partition, writerOf(r.Author)}
 	case strings.HasPrefix(r.Action, actionsOfTokens): // short-lived tokens must not displace the change of a policy
 		routine := r.Author == nil || r.Author.Accessor == "" || r.Author.Accessor == r.Subject // an expiry or a logout
 		return topic{node: r.Action, name: either(routine, "", "requested")}
@@ -70,6 +68,13 @@ func (r *record) topic() topic {
 		return topic{name: r.Subject}
 	}
 	return topic{node: r.Node, name: r.Subject}
+}
+
+// writerOf is kv.Author.Writer for the author of an event, which may be nil.
+func writerOf(a *api.TimelineAuthor) kv.Author {
+	by := cmp.Or(a, &api.TimelineAuthor{})
+	address, _ := netip.ParseAddr(by.Address) // it may be absent
+	return kv.Author{Accessor: by.Accessor, Node: by.Node, Address: address}.Writer()
 }
 
 // bound gives the record the form that it has after it was encoded and decoded, and limits its size.

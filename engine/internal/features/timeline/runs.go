@@ -222,3 +222,26 @@ func withoutPartialRuns(records []*record) []*record {
 		return false
 	})
 }
+
+// markParts says in each deletion whose undo covers only a part of a run that it does. It considers the runs that the reader may see.
+func markParts(events []api.TimelineEvent, records []*record, visible func(*api.TimelineEvent) bool) {
+	wholes := map[client][]*record{}
+	for _, r := range records {
+		if e := r.TimelineEvent; (e.Action == actionRun || e.Action == actionBurst) && visible(&e) && e.Author != nil {
+			who := client{e.Partition, writerOf(e.Author)}
+			wholes[who] = append(wholes[who], r)
+		}
+	}
+	for i := range events {
+		e := &events[i]
+		if e.Kind != api.TimelineDeletion || e.Change.IsZero() {
+			continue
+		}
+		contains := func(whole *record) bool {
+			return whole.Change.First <= e.Change.First && e.Change.Last <= whole.Change.Last && whole.Change != e.Change
+		}
+		if slices.ContainsFunc(wholes[client{e.Partition, writerOf(e.Author)}], contains) {
+			e.Detail = "this is only a part of a run" + either(e.Detail == "", "", "; "+e.Detail)
+		}
+	}
+}

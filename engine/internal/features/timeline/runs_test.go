@@ -86,6 +86,9 @@ func TestRunIsOneEventAndOneAuditLine(t *testing.T) {
 		if got := s.read(api.TimelineWrite).Events[0].Change; got != change {
 			t.Errorf("the change is %v, want %v", got, change)
 		}
+		if e := s.read(api.TimelineDeletion).Events[0]; !strings.Contains(e.Detail, "only a part") {
+			t.Errorf("the deletion is %+v", e)
+		}
 		if text := log.String(); strings.Count(text, actionRun) != 1 {
 			t.Errorf("the audit log is:\n%s", text)
 		}
