@@ -115,7 +115,7 @@ type NodeStores struct {
 	// Config is the configuration that this process runs with. It is only reported over plain HTTP, to a local caller
 	// or one with agent:read, and not by older versions.
 	Config *RunningConfig `json:"config,omitempty"`
-	// Unauthenticated is true if other machines can use the node's server port without a certificate.
+	// Unauthenticated is true if other machines can use the node's server port with neither a certificate nor the gossip key.
 	Unauthenticated bool `json:"unauthenticated_server_port,omitempty"`
 	// Views is nil unless a client node holds views, or a server updates those of client nodes.
 	Views *Views `json:"views,omitempty"`

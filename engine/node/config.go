@@ -487,6 +487,10 @@ func (c *Config) serverAddress() string {
 }
 
 func (c *Config) frontend() frontend.Options {
+	var dir string
+	if len(c.Stores) > 0 {
+		dir = c.Stores[0].Path
+	}
 	return frontend.Options{
 		Node: c.Node, NodeID: c.NodeID, ClusterID: c.ClusterID, Version: c.Version, Datacenter: c.Datacenter, Servers: c.Servers,
 		ServerAddress: c.serverAddress(), AdvertiseAddress: c.AdvertiseAddress, HTTPAddress: c.HTTPAddress, HTTPSAddress: c.HTTPSAddress,
@@ -494,7 +498,7 @@ func (c *Config) frontend() frontend.Options {
 		HTTPHosts: c.HTTPHosts, DisableFastPath: c.DisableHTTPFastPath, DNSAddress: c.DNSAddress, Domain: c.Domain, DNS: c.DNS,
 		Restrictions: c.restrictions(), MetricNames: c.metricNames(), MetricsTo: c.metricReceivers(),
 		ConfigProblems: c.ConfigProblems, HostProblems: c.HostProblems, TimeOfDay: c.TimeOfDay, ConsulValues: c.ConsulValues,
-		Gossip: c.Gossip, WAN: c.WAN, Network: c.Network, ListenHTTP: c.ListenHTTP, ListenDNS: c.ListenDNS,
+		Gossip: c.Gossip, StateDir: dir, WAN: c.WAN, Network: c.Network, ListenHTTP: c.ListenHTTP, ListenDNS: c.ListenDNS,
 		Security: c.Security, Times: c.Times, Reload: c.Reload, Stop: c.Stop, Logger: c.Logger,
 	}
 }

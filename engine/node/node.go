@@ -179,6 +179,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline, listening bool
 			return err
 		}
 	}
+	n.front.BeginKeyProof(cfg.Servers)
 	n.front.SetSettings(n.stores.CachedSettings())
 	if err := n.openPartitions(ctx, clock); err != nil {
 		return err

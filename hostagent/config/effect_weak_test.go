@@ -7,6 +7,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"os"
+	"strings"
 	"syscall"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/datadir"
@@ -63,6 +64,13 @@ func observeWeaknesses(l *lab) {
 			l.Errorf("the unrelated files are %s, want %s", got, want)
 		}
 	}
+
+	stranger := l.newEngine()
+	stranger.consul = true
+	ca.Issue("host.example.com").Write(stranger.expand("$DIR/certs"))
+	stranger.start(strings.Replace(base, gossipKey, "ZmVkY2JhOTg3NjU0MzIxMA==", 1) + join + `node_name = "stranger" ca_file = "$DIR/certs/ca.crt"`)
+	stranger.await(stranger.log, "no common gossip key")
+	a.await(a.log, "a connection was refused.*no common gossip key")
 
 	c.stop(syscall.SIGKILL)
 	c.start(client)

@@ -6,6 +6,7 @@ package config
 import (
 	"encoding/base64"
 	"fmt"
+	"strconv"
 	"time"
 )
 
@@ -16,10 +17,20 @@ type Gossip struct {
 	ReconnectTimeout time.Duration
 	// AdvertiseReconnectTimeout is 0 on servers.
 	AdvertiseReconnectTimeout time.Duration `json:",omitzero"`
+	// AcceptUnencrypted and SendUnencrypted are the opposites of encrypt_verify_incoming and encrypt_verify_outgoing.
+	AcceptUnencrypted, SendUnencrypted bool `json:",omitzero"`
+	// SparesServerPort means that Key applies only to gossip, although the server port has no TLS.
+	SparesServerPort bool `json:"-"`
 }
 
 // minReconnectTimeout is Consul's minimum reconnect_timeout. It ensures that a node that is down overnight is not forgotten.
 const minReconnectTimeout = 8 * time.Hour
+
+// disables reports whether a key of OtherSecurityKeys is false.
+func (f *File) disables(key string) bool {
+	on, err := strconv.ParseBool(f.OtherSecurityKeys[key])
+	return err == nil && !on
+}
 
 // gossip reads the keys. Invalid durations are ignored with a warning, because releases without gossip accepted them.
 func (f *File) gossip(c *Config) {
@@ -30,6 +41,10 @@ func (f *File) gossip(c *Config) {
 			c.unenforced("encrypt", "it is not 16, 24 or 32 bytes in base64", "Generate a key with `holdfast keygen`, and set it on all nodes")
 		} else {
 			g.Key = key
+			g.AcceptUnencrypted, g.SendUnencrypted = f.disables("encrypt_verify_incoming"), f.disables("encrypt_verify_outgoing")
+			// Only a host agent assigns a cluster ID. An apply changes the key by restarting one engine at a time, and has TLS
+			// unless all nodes are on one machine.
+			g.SparesServerPort = f.Cluster.ID != "" && loopback(c.BindAddress)
 		}
 	}
 	for _, d := range []struct {

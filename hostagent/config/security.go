@@ -175,7 +175,7 @@ func (f *File) ignoreSecurityKeys(c *Config) {
 		case strings.HasPrefix(name, "encrypt_verify_") && f.Encrypt == "":
 			c.ignore("encrypt is not set", key)
 		case err != nil || on:
-		case strings.HasPrefix(name, "encrypt_verify_"), name == "acl_enforce_version_8":
+		case name == "acl_enforce_version_8":
 			c.ignore("this check cannot be disabled", key)
 		case c.TLS != nil && c.TLS.Rules.Peers != (profile.Peers{}) && name != "verify_outgoing":
 		case strings.HasPrefix(name, "verify_") && c.TLS != nil:

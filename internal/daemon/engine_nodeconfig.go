@@ -57,12 +57,14 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 	n.Gossip = &node.Gossip{
 		Key: c.Gossip.Key, JoinEvery: c.Gossip.JoinEvery, ReconnectTimeout: c.Gossip.ReconnectTimeout, RejoinAfterLeave: c.ServerRules.RejoinAfterLeave,
 		AdvertiseReconnectTimeout: c.Gossip.AdvertiseReconnectTimeout,
+		AcceptUnencrypted:         c.Gossip.AcceptUnencrypted, SendUnencrypted: c.Gossip.SendUnencrypted, SparesServerPort: c.Gossip.SparesServerPort,
 	}
 	if c.Times.Raft > 1 { // the election and lease timeouts are derived from it
 		n.Timing.HeartbeatTimeout = time.Duration(c.Times.Raft) * time.Second
 	}
 	if c.TLS != nil {
 		n.HTTPSAddress = c.TLS.HTTPSAddress
+		n.Gossip.BacksCertificates = c.TLS.Rules.Peers.UnnamedClients // a new node of the profile consul
 	}
 	if c.SideDisk != nil && c.WALFailover.Mode == node.FailoverSideDisk {
 		n.Failover.Path = c.SideDisk.Path

@@ -64,8 +64,8 @@ that allows it: distribute tokens to clients first.
 	},
 }
 
-const unauthenticatedWarning = "Warning: ACLs are not enforced on the server port, because it has no TLS. Anyone who can reach it can join " +
-	"the cluster, and read and write all data without a token. Give every node certificates; until then, restrict the port with a firewall."
+const unauthenticatedWarning = "Warning: ACLs are not enforced on the server port, because it requires neither TLS nor a gossip key. Anyone who can reach it can join " +
+	"the cluster, and read and write all data without a token. Give every node certificates or a gossip key; until then, restrict the port with a firewall."
 
 var aclDisableCommand = command.Command{
 	Synopsis: "Disable ACLs",

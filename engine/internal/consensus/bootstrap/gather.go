@@ -306,6 +306,8 @@ func (g *Gatherer) round(ctx context.Context, join []string) (responses []announ
 			mu.Lock()
 			defer mu.Unlock()
 			switch {
+			case errors.Is(err, peernet.ErrKey):
+				foreign = append(foreign, err.Error())
 			case err != nil:
 				g.cfg.Logger.Debug("an address does not respond", "address", address, "error", err)
 			case a.Cluster != g.cfg.Cluster:

@@ -47,13 +47,24 @@ type keyringFile struct {
 	}
 }
 
-// openKeyring reads the keyring that descends from the configured key. If no keyring was stored, the keyring consists of
+// StoredKeys returns the keys with which a pool would start, the primary one first. It changes no file, and dir may be empty.
+func StoredKeys(dir string, configured []byte) ([][]byte, error) {
+	if dir == "" {
+		return [][]byte{configured}, nil
+	}
+	f, err := loadKeyring(dir, configured, hclog.NewNullLogger())
+	if err != nil {
+		return nil, err
+	}
+	return f.ring.GetKeys(), nil
+}
+
+// loadKeyring reads the keyring that descends from the configured key. If no keyring was stored, the keyring consists of
 // the configured key alone.
-func openKeyring(dir string, configured []byte, log hclog.Logger) (*keyringFile, error) {
+func loadKeyring(dir string, configured []byte, log hclog.Logger) (*keyringFile, error) {
 	sum := sha256.Sum256(configured)
 	name := fmt.Sprintf("%s%x.json", keyringPrefix, sum[:4])
 	f := &keyringFile{path: filepath.Join(dir, name)}
-	_ = vfs.OS{}.MkdirAll(dir) // a change of the keyring reports the failure
 
 	ring, err := readKeyring(f.path)
 	if errors.Is(err, fs.ErrNotExist) {
@@ -72,7 +83,17 @@ func openKeyring(dir string, configured []byte, log hclog.Logger) (*keyringFile,
 		log.Warn("the last change of the gossip keyring was interrupted and is not in effect on this node: repeat it", "file", f.pendingPath(), "error", pendingErr)
 	}
 	f.ring = ring
+	return f, nil
+}
 
+// openKeyring is loadKeyring, and deletes the keyrings of other configured keys.
+func openKeyring(dir string, configured []byte, log hclog.Logger) (*keyringFile, error) {
+	_ = vfs.OS{}.MkdirAll(dir) // a change of the keyring reports the failure
+	f, err := loadKeyring(dir, configured, log)
+	if err != nil {
+		return nil, err
+	}
+	name := filepath.Base(f.path)
 	entries, _ := os.ReadDir(dir) // after an error, old keyring files remain, but they are never used
 	for _, e := range entries {
 		if strings.HasPrefix(e.Name(), keyringPrefix) && !strings.HasPrefix(e.Name(), name) {

@@ -40,6 +40,8 @@ type Config struct {
 	Trust *Trust
 	// Key encrypts gossip in addition to TLS. It has 16, 24 or 32 bytes, and is the same on all members.
 	Key []byte
+	// AcceptUnencrypted and SendUnencrypted let nodes with and without Key gossip with each other.
+	AcceptUnencrypted, SendUnencrypted bool
 	// Seeds returns the nodes to join. All are contacted until a join succeeds, and afterwards only those that are not
 	// members. It must return when ctx is done.
 	Seeds func(ctx context.Context) []Seed
@@ -287,6 +289,7 @@ func (p *Pool) serfConfig(t *transport) *serf.Config {
 	m.DisableTcpPings = true                                 // the transport repeats a lost datagram over TCP
 	m.UDPBufferSize, m.EnableCompression = packetSize, false // compression takes a tenth of the CPU time and saves no packets
 	m.DeadNodeReclaimTime = time.Nanosecond                  // a failed node may return at a new address immediately, because it is authenticated
+	m.GossipVerifyIncoming, m.GossipVerifyOutgoing = !p.cfg.AcceptUnencrypted, !p.cfg.SendUnencrypted
 
 	c := serf.DefaultConfig()
 	c.NodeName, c.Tags, c.MemberlistConfig, c.Logger, c.LogOutput = p.cfg.Node, p.tags(), m, logger, nil

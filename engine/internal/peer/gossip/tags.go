@@ -19,6 +19,9 @@ const (
 	ReconnectTag = "rc_tm"
 )
 
+// ProofTag marks a node that proves the gossip key on the server port.
+const ProofTag = "key_proof"
+
 // advertisedTimeouts applies ReconnectTag.
 type advertisedTimeouts struct{}
 

@@ -4,7 +4,7 @@
 package peernet
 
 import (
-	"encoding/binary"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -23,9 +23,15 @@ func (m *Mux) accept(conn net.Conn) {
 	m.mu.conns[conn] = struct{}{}
 	m.mu.Unlock()
 
+	defer m.provers.Delete(slotOf(conn))
 	m.awaitServe()
 	slotOf(conn).ChargeReads()
-	fn, from, err := m.handshake(conn)
+	var fn func(net.Conn, string)
+	var from string
+	checked, err := m.checkKey(conn)
+	if err == nil {
+		fn, from, err = m.handshake(checked)
+	}
 
 	m.mu.Lock()
 	delete(m.mu.conns, conn)
@@ -36,10 +42,10 @@ func (m *Mux) accept(conn net.Conn) {
 		if shouldLog {
 			m.log.Warn("a connection was refused", "from", conn.RemoteAddr(), "error", err)
 		}
-		_ = conn.Close()
+		_ = cmp.Or(checked, conn).Close()
 		return
 	}
-	fn(conn, from)
+	fn(checked, from)
 }
 
 func (m *Mux) handshake(conn net.Conn) (fn func(net.Conn, string), from string, err error) {
@@ -53,6 +59,9 @@ func (m *Mux) handshake(conn net.Conn) (fn func(net.Conn, string), from string, 
 	p, err := readPreamble(conn)
 	if m.only != 0 && p.kind != m.only {
 		return nil, "", io.EOF
+	}
+	if err == nil {
+		err = m.verifyDoubted(conn, &p)
 	}
 	if err == nil {
 		err = m.authenticate(conn, &p)
@@ -73,10 +82,7 @@ func (m *Mux) handshake(conn net.Conn) (fn func(net.Conn, string), from string, 
 	}
 	switch own := m.ownProcess(Route{p.kind, p.partition}); {
 	case err != nil:
-		text := err.Error()
-		response := binary.LittleEndian.AppendUint16([]byte{1}, uint16(len(text)))
-		response = append(response, text...)
-		_, _ = conn.Write(append(response, byte(m.refusalOf(&p, err)))) // the refusal is returned
+		_, _ = conn.Write(encodeRefusal(err, m.refusalOf(&p, err))) // the refusal is returned
 	case p.process != nil && own != nil:
 		fn, err = m.identifyCaller(conn, &p, own, fn)
 	default:

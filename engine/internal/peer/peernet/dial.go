@@ -58,7 +58,7 @@ func (m *Mux) dialAs(ctx context.Context, clusterID string, connect connectFunc,
 	if err != nil {
 		return nil, err
 	}
-	conn, err := connect(connecting, to.Addr)
+	conn, err := m.connectWithKey(connecting, connect, to.Addr, r.Kind)
 	if err != nil {
 		return nil, err
 	}
@@ -84,6 +84,7 @@ func (m *Mux) dialAs(ctx context.Context, clusterID string, connect connectFunc,
 		if !errors.Is(err, ErrRejected) && !errors.Is(err, ErrOtherNode) { // in TLS 1.3, a refused client certificate fails the first read
 			m.handshakeFailed()
 		}
+		m.logKeyRefusal(to.Addr, err)
 		_ = introduced.Close() // the handshake's error is returned
 		return nil, fmt.Errorf("connecting to %s: %w", to.Addr, err)
 	}
@@ -92,7 +93,7 @@ func (m *Mux) dialAs(ctx context.Context, clusterID string, connect connectFunc,
 
 // introduce performs the caller's part of the handshake, and returns the connection to use.
 func (m *Mux) introduce(conn net.Conn, clusterID string, to Peer, r Route, id lineage.ID) (net.Conn, error) {
-	p := preamble{kind: r.Kind, clusterID: clusterID, partition: r.Partition, from: m.node, to: to.ID, lineage: id}
+	p := preamble{kind: r.Kind, clusterID: clusterID, partition: r.Partition, from: m.node, to: to.ID, lineage: id, demandsProof: m.doubts(conn)}
 	node, began := NodeOf(to.ID), m.processes.now()
 	if _, knows := m.knowsLineages.Load(node); knows || !id.IsZero() {
 		p.process = m.ownProcess(r)
@@ -107,8 +108,8 @@ func (m *Mux) introduce(conn net.Conn, clusterID string, to Peer, r Route, id li
 	if _, err := conn.Write(b); err != nil {
 		return nil, err
 	}
-	var response [3]byte
-	if _, err := io.ReadFull(conn, response[:]); err != nil {
+	response, err := m.readResponse(conn, &p)
+	if err != nil {
 		return nil, err
 	}
 	switch n := binary.LittleEndian.Uint16(response[1:]); {
@@ -126,6 +127,11 @@ func (m *Mux) introduce(conn net.Conn, clusterID string, to Peer, r Route, id li
 		class, _ := rest.ReadByte() // earlier releases close the connection instead
 		if refusal(class) == ofReplacedProcess && p.process != nil {
 			return nil, m.yield(node)
+		}
+		if refusal(class) == byOtherNode {
+			if detail, _ := rest.ReadByte(); detail == forLackOfKey { // otherwise the connection is closed
+				return nil, errKeyRequired
+			}
 		}
 		if p.process != nil {
 			m.knowsLineages.Delete(node) // it may have been downgraded

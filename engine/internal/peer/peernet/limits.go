@@ -110,10 +110,7 @@ func newGossipPool(o *Options) *portlimit.Pool {
 
 // slotOf returns the handshake's slot of an accepted connection.
 func slotOf(conn net.Conn) *portlimit.Conn {
-	if secured, ok := conn.(*securedConn); ok {
-		conn = secured.NetConn()
-	}
-	slot, _ := conn.(*portlimit.Conn) // Listen wraps every listener
+	slot, _ := layer[*portlimit.Conn](conn) // Listen wraps every listener
 	return slot
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/portlimit"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/tlsgate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/keyproof"
 )
 
 const (
@@ -45,8 +46,9 @@ var (
 type Mux struct {
 	listeners []net.Listener
 	network   Network
-	security  Security // nil without TLS
-	revoker   Revoker  // may be nil
+	security  Security        // nil without TLS
+	revoker   Revoker         // may be nil
+	guard     *keyproof.Guard // nil unless the gossip key protects the port
 	node      string
 	log       hclog.Logger
 
@@ -60,6 +62,12 @@ type Mux struct {
 
 	enrollment atomic.Pointer[Enrollment] // nil unless the node issues certificates
 	only       Kind                       // set by ServeOnly
+
+	keys                       func() ([][]byte, error) // may be nil
+	keyBacksTLS, keyBacksRoles bool
+	provers                    sync.Map // has the slots of the handshakes that noteProver has selected
+	acceptor                   *keyproof.Acceptor
+	unproven                   ConnSet // the connections under the exception for older nodes
 
 	handshakes, gossip *portlimit.Pool
 	gate               *cpugate.Gate
@@ -115,6 +123,13 @@ type Options struct {
 	Security  Security // nil without TLS
 	Revoker   Revoker  // may be nil
 	Logger    hclog.Logger
+	// Keys returns the gossip keys, with the primary one first. It is nil if the node has none.
+	Keys func() ([][]byte, error)
+	// Guard, if set, makes both ends of every connection prove one of the Keys. It excludes Security.
+	Guard *keyproof.Guard
+	// KeyBacksTLS demands that proof of the nodes whose certificates name no role. See Lenient. KeyBacksRoles also demands it
+	// of all other callers that can give it.
+	KeyBacksTLS, KeyBacksRoles bool
 	// Ledger is charged for handshakes and for the gossip of client nodes. It may be nil.
 	Ledger *budget.Ledger
 	// Gate is where the TLS handshakes of addresses other than those of servers take turns. It may be nil.
@@ -134,7 +149,8 @@ func NewMux(o Options) *Mux {
 	m := &Mux{
 		network: o.Network, node: o.Node, security: o.Security, revoker: o.Revoker, log: o.Logger.Named("server"),
 		handshakes: newHandshakePool(&o), gossip: newGossipPool(&o), gate: o.Gate, ledger: o.Ledger,
-		address: o.Address, processID: rand.Text(), onCopy: o.OnCopy, timeOfDay: o.TimeOfDay,
+		address: o.Address, processID: rand.Text(), onCopy: o.OnCopy, timeOfDay: o.TimeOfDay, keys: o.Keys,
+		keyBacksTLS: o.KeyBacksTLS, keyBacksRoles: o.KeyBacksRoles,
 		connecting: tlsgate.NewCrowd(), enrolling: tlsgate.NewCrowd(),
 	}
 	if m.timeOfDay == nil {
@@ -142,6 +158,10 @@ func NewMux(o Options) *Mux {
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.servesAPI, m.markServesAPI = context.WithCancel(m.ctx)
+	if o.Guard != nil {
+		m.guard, m.acceptor = o.Guard, keyproof.NewAcceptor(m.admitProver)
+		context.AfterFunc(o.Guard.Enforced(), m.unproven.abort)
+	}
 	m.mu.clusterID = o.ClusterID
 	m.SetServers(o.Servers)
 	m.mu.routes = make(map[Route]handler)

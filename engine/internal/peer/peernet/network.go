@@ -4,9 +4,9 @@
 // Package peernet connects the nodes of a cluster. All their protocols share the server port: a Mux authenticates
 // each connection, reads its preamble, and passes it to the handler for its kind and partition.
 //
-// Before a handler sees a byte, the Mux has checked the caller's certificate and role, the cluster ID, the server ID that the
-// caller expects and, through a Fence, that both logs have the same lineage. The package also has the two encodings
-// that the protocols share: checksummed frames and JSON messages.
+// Before a handler sees a byte, the Mux has checked the caller's certificate and role or else its gossip key, the cluster ID, the
+// server ID that the caller expects and, through a Fence, that both logs have the same lineage. The package also has the two
+// encodings that the protocols share: checksummed frames and JSON messages.
 //
 // Two servers that cannot reach each other connect through a third (path.go, tunnel.go). The protocols above do not notice.
 // A link that fails in one direction, for new connections or for large packets, counts as broken too (probe.go, fault.go).
@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/portlimit"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/tlsgate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/keyproof"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
@@ -79,6 +80,10 @@ func Socket(conn net.Conn) net.Conn {
 		case *tlsgate.Conn:
 			conn = c.NetConn()
 		case *securedConn:
+			conn = c.NetConn()
+		case *keyproof.Conn:
+			conn = c.NetConn()
+		case *peekedConn:
 			conn = c.NetConn()
 		default:
 			return conn

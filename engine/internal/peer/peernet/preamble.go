@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"io"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/keyproof"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 )
 
@@ -50,6 +51,17 @@ const (
 	byServerWithoutCluster refusal = 2
 	ofReplacedProcess      refusal = 3 // by the expected node; only for a caller that has stated its process
 )
+
+// forLackOfKey follows byOtherNode if the caller has not proved the gossip key. It is no refusal of its own, because releases up
+// to 0.5.0 would take an unknown one for byExpectedNode.
+const forLackOfKey = 1
+
+// encodeRefusal returns the response that refuses a connection.
+func encodeRefusal(cause error, r refusal) []byte {
+	text := cause.Error()
+	response := binary.LittleEndian.AppendUint16([]byte{1}, uint16(len(text)))
+	return append(append(response, text...), byte(r))
+}
 
 func (r refusal) err() error {
 	switch r {
@@ -105,6 +117,7 @@ type preamble struct {
 	clusterID, partition, from, to string
 	lineage                        lineage.ID
 	process                        *process // may be nil
+	demandsProof                   bool     // see key_tls.go
 }
 
 // preambleTail is the JSON in a preamble of version 2.
@@ -116,6 +129,9 @@ type preambleTail struct {
 func (p *preamble) encode() ([]byte, error) {
 	b := append([]byte(preambleMagic), preambleVersion, byte(p.kind), 0, 0)
 	start := len(b)
+	if p.demandsProof {
+		b[start-3] |= demandsProof
+	}
 	for _, s := range []string{p.clusterID, p.partition, p.from, p.to} {
 		if len(s) > 255 {
 			return nil, fmt.Errorf("%q is too long for a preamble: the limit is 255 bytes", s)
@@ -141,12 +157,15 @@ func readPreamble(r io.Reader) (preamble, error) {
 		return preamble{}, err
 	}
 	switch n := len(preambleMagic); {
+	case keyproof.StartsHandshake(head[0]):
+		return preamble{}, fmt.Errorf("%w: it has certificates or a gossip key, but this node has neither. If both belong to one cluster, configure them alike", errHandshake)
 	case string(head[:n]) != preambleMagic:
 		return preamble{}, fmt.Errorf("%w: it starts with %q", errHandshake, head[:n])
 	case head[n] != preambleVersion && head[n] != lineageVersion:
 		return preamble{}, fmt.Errorf("%w: version %d, but this node supports %d", errHandshake, head[n], lineageVersion)
 	}
-	p := preamble{kind: Kind(head[len(preambleMagic)+1])}
+	kind := head[len(preambleMagic)+1]
+	p := preamble{kind: Kind(kind &^ demandsProof), demandsProof: kind&demandsProof != 0}
 	b := make([]byte, binary.LittleEndian.Uint16(head[preambleHeader-2:]))
 	if _, err := io.ReadFull(r, b); err != nil {
 		return preamble{}, err

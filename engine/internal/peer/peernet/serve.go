@@ -26,10 +26,12 @@ func (m *Mux) AddListener(ln net.Listener) { m.listeners = append(m.listeners, m
 
 // wrap adds the limits of the server port and TLS to a listener.
 func (m *Mux) wrap(ln net.Listener) net.Listener {
+	if m.security != nil || m.guard != nil {
+		ln = tlsgate.Listen(ln, tlsgate.Options{Gate: m.gate, Ledger: m.ledger, Timeout: HandshakeTimeout, Exempt: m.skipsQueue})
+	}
 	if m.security == nil {
 		return m.handshakes.Listen(ln)
 	}
-	ln = tlsgate.Listen(ln, tlsgate.Options{Gate: m.gate, Ledger: m.ledger, Timeout: HandshakeTimeout, Exempt: m.skipsQueue})
 	return &securedListener{m.handshakes.Listen(ln), fullRecords(m.listenerTLS()), m.security}
 }
 

@@ -65,6 +65,9 @@ func (m *Mux) secure(ctx context.Context, raw net.Conn, node string, kind Kind) 
 	if server && cfg != nil && len(cfg.NextProtos) > 0 { // a listener may refuse a caller that offers only the hint
 		cfg.NextProtos = append(slices.Clip(cfg.NextProtos), serverHint)
 	}
+	if cfg != nil && len(cfg.NextProtos) > 0 {
+		cfg.NextProtos = append(slices.Clip(cfg.NextProtos), proverHint)
+	}
 	conn := &securedConn{tls.Client(raw, cfg), s, roots}
 	err := conn.HandshakeContext(ctx)
 	if enrollproto.IsBusy(err) {
@@ -170,6 +173,7 @@ func (m *Mux) SetEnrollment(e Enrollment) { m.enrollment.Store(&e) }
 func (m *Mux) listenerTLS() *tls.Config {
 	nodes := m.security.Server()
 	return &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
+		m.noteProver(hello)
 		switch {
 		case m.enrollment.Load() != nil && slices.Contains(hello.SupportedProtos, enrollproto.ALPN):
 			if !m.admits(m.enrolling, hello) {

@@ -6,7 +6,6 @@ package wan
 import (
 	"context"
 	"crypto/hmac"
-	"crypto/sha256"
 	"crypto/tls"
 	"encoding/hex"
 	"encoding/json"
@@ -20,6 +19,7 @@ import (
 	"regexp"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/keyproof"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
 
@@ -35,12 +35,6 @@ const (
 	targetHeader = "Holdfast-Wan-Datacenter"
 
 	maxGreeting = 256 * maxServers
-)
-
-// The directions have different proofs, so that a callee cannot return the caller's.
-const (
-	ofRequest  = "holdfast wan request"
-	ofResponse = "holdfast wan response"
 )
 
 var (
@@ -66,13 +60,11 @@ type greeting struct {
 	Others []server `json:"others"`
 }
 
-func (p *Pool) proof(direction string) string {
-	mac := hmac.New(sha256.New, p.cfg.Key)
-	mac.Write([]byte(direction))
-	return hex.EncodeToString(mac.Sum(nil))
+func (p *Pool) proof(direction keyproof.Direction) string {
+	return hex.EncodeToString(keyproof.Sum(p.cfg.Key, direction, nil))
 }
 
-func (p *Pool) proves(h http.Header, direction string) bool {
+func (p *Pool) proves(h http.Header, direction keyproof.Direction) bool {
 	return hmac.Equal([]byte(h.Get(proofHeader)), []byte(p.proof(direction)))
 }
 
@@ -85,20 +77,20 @@ func needsProof(r *http.Request) bool {
 func (p *Pool) Handler(api http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		_, err := netip.ParseAddrPort(r.Host) // a web page can set headers only for its own host name
-		if err != nil || !p.proves(r.Header, ofRequest) {
+		if err != nil || !p.proves(r.Header, keyproof.WANRequest) {
 			http.Error(w, "this port is for the servers of other datacenters that have the same gossip key", http.StatusForbidden)
 			return
 		}
 		switch {
 		case r.URL.Path == helloPath:
-			w.Header().Set(proofHeader, p.proof(ofResponse))
+			w.Header().Set(proofHeader, p.proof(keyproof.WANResponse))
 			query := r.URL.Query()
 			p.hint(time.Now(), server{query.Get("datacenter"), query.Get("address")})
 			_ = json.NewEncoder(w).Encode(greeting{server{p.node.Datacenter, p.cfg.Advertise}, p.responding()}) // the caller retries
 		case r.Header.Get(targetHeader) != p.node.Datacenter:
 			http.Error(w, "this server is in the datacenter "+p.node.Datacenter, http.StatusServiceUnavailable)
 		default:
-			w.Header().Set(proofHeader, p.proof(ofResponse))
+			w.Header().Set(proofHeader, p.proof(keyproof.WANResponse))
 			api.ServeHTTP(w, r)
 		}
 	})
@@ -154,13 +146,13 @@ func (t *transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if t.pool.cfg.Security != nil {
 		req.URL.Scheme = "https"
 	}
-	req.Header.Set(proofHeader, t.pool.proof(ofRequest))
+	req.Header.Set(proofHeader, t.pool.proof(keyproof.WANRequest))
 	req.Header.Set(targetHeader, t.datacenter)
 	resp, err := t.Transport.RoundTrip(req)
 	if err != nil {
 		return nil, err
 	}
-	if needsProof(req) && !t.pool.proves(resp.Header, ofResponse) {
+	if needsProof(req) && !t.pool.proves(resp.Header, keyproof.WANResponse) {
 		_ = resp.Body.Close() // it is not read
 		return nil, errOtherKey
 	}

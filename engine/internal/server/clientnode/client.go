@@ -98,6 +98,7 @@ type Client struct {
 // Start returns when the node's listeners are open, whether or not a server has responded.
 func Start(o Options) (*Client, error) {
 	o.Relays = true
+	o.StateDir = o.Dir
 	c := &Client{cfg: o, log: o.Logger, started: time.Now(), front: frontend.New(o.Options), origin: rand.Uint64() | 1, window: forward.NewWindow()}
 	c.retry, c.refused, c.listChanged = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
 	c.remembered = sync.OnceValue(func() []string { return gossip.RememberedAddresses(o.Dir, o.Gossip.RejoinAfterLeave) })
@@ -112,6 +113,7 @@ func (c *Client) start() error {
 	if err := c.cfg.Restrictions.ACL.LoadTokens(c.cfg.Dir); err != nil {
 		return err
 	}
+	c.front.BeginKeyProof(nil)
 	if err := c.front.ListenPeers(); err != nil {
 		return err
 	}

@@ -34,6 +34,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/usage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/keyproof"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/wan"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/balancer"
@@ -68,6 +69,8 @@ type Options struct {
 	DNS                dnsserver.Options
 	Gossip             *Gossip     // nil without gossip
 	WAN                *wan.Config // nil without a WAN port
+	// StateDir is the directory that StartGossip will get.
+	StateDir string
 
 	LoadBalancer LoadBalancer
 
@@ -114,6 +117,9 @@ type Frontend struct {
 	// explainer is nil until StartDNS, which may follow the first request.
 	explainer atomic.Pointer[dnsserver.Explainer]
 
+	guard      *keyproof.Guard // nil unless the server port has a gossip key in place of TLS
+	storedKeys storedKeys
+
 	unopened unopened
 
 	findings   clusterstatus.Gauges
@@ -152,11 +158,11 @@ func New(o Options) *Frontend {
 	f.wan = f.newWAN()
 	f.usage = usage.New(f.Budget())
 	f.conns = newConnTable(f.admit, o.Limits, files.spare)
-	f.mux = peernet.NewMux(peernet.Options{
+	f.mux = peernet.NewMux(f.withKey(peernet.Options{
 		Node: o.Node, ClusterID: o.ClusterID, Servers: o.Servers, Network: f.sockets.Network(o.Network), Security: o.Security, Revoker: f.refuseRevoked, Logger: o.Logger,
 		Ledger: f.Budget(), Gate: f.admit.Gate(), Descriptors: capacity.OpenFiles(),
 		Address: o.AdvertiseAddress, OnCopy: f.Fail, TimeOfDay: o.TimeOfDay,
-	})
+	}))
 	metrics := func() http.Handler { return telemetry.Process().PrometheusWith(f.opts.MetricNames) }
 	f.support = diagnostics.New(diagnostics.Config{Node: o.Node, Log: o.Logger, Metrics: metrics, Mux: f.mux})
 	f.drainer.ctx, f.drainer.cancel = context.WithCancel(context.Background())
@@ -257,6 +263,9 @@ func (f *Frontend) Problems(now time.Time) (found []api.Problem) {
 	}
 	if pool := f.Gossip(); pool != nil {
 		found = append(found, f.gossipProblems(pool)...)
+	}
+	if p := f.keyProblem(); p != nil {
+		found = append(found, *p)
 	}
 	if p := f.balancer.Problem(); p != nil {
 		p.Kind = string(health.Draining)

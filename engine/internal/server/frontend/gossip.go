@@ -27,8 +27,14 @@ type Gossip struct {
 	AwaitJoin bool
 	// JoinEvery is the longest time between two attempts to join. The default is 30 s.
 	JoinEvery time.Duration
-	// Key encrypts gossip in addition to TLS. It has 16, 24 or 32 bytes and is the same on all nodes, or is nil.
-	Key []byte
+	// Key encrypts gossip in addition to TLS. It has 16, 24 or 32 bytes and is the same on all nodes, or is nil. Without TLS, it also
+	// protects the server port, unless SparesServerPort is set.
+	Key              []byte
+	SparesServerPort bool
+	// BacksCertificates refuses a caller without Key although its certificate names its role, as Consul does.
+	BacksCertificates bool
+	// AcceptUnencrypted and SendUnencrypted are the opposites of Consul's encrypt_verify_incoming and encrypt_verify_outgoing.
+	AcceptUnencrypted, SendUnencrypted bool
 	// RejoinAfterLeave makes a node that has left rejoin the members that it remembers at its next start.
 	RejoinAfterLeave bool
 	// ReconnectTimeout is how long a failed node is remembered. The default is 72 h.
@@ -77,6 +83,9 @@ func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string
 	if g.KeyID != "" {
 		tags[gossip.KeyTag] = g.KeyID
 	}
+	if f.guard != nil {
+		tags[gossip.ProofTag] = "1"
+	}
 	route := peernet.Route{Kind: peernet.KindGossip}
 	pool := gossip.Start(gossip.Config{
 		Services: func(yield func(string, []string) bool) {
@@ -92,7 +101,7 @@ func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string
 		},
 		Node: o.Node, Address: o.AdvertiseAddress, Tags: tags, Trust: f.trust(role, signs), Key: g.Key, Dir: dir, Rejoin: g.RejoinAfterLeave,
 		JoinEvery: g.JoinEvery, ReconnectTimeout: g.ReconnectTimeout, Probe: g.Probe, Logger: f.log.Named("gossip"),
-		Socket: f.listenDatagrams(), Recheck: f.mux.Recheck,
+		Socket: f.listenDatagrams(), Recheck: f.mux.Recheck, AcceptUnencrypted: g.AcceptUnencrypted, SendUnencrypted: g.SendUnencrypted,
 		Dial: func(ctx context.Context, name, address string) (net.Conn, error) {
 			return f.mux.Dial(ctx, peernet.Peer{ID: name, Addr: address}, route)
 		},
@@ -109,6 +118,9 @@ func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string
 	f.serveStatements(pool) // first, or the node would appear to be of an earlier release
 	f.mux.Handle(route, o.Node, pool.Take)
 	f.gossip.Store(pool)
+	if f.guard != nil {
+		f.reviewException(pool, servers)
+	}
 	if f.Draining().Err() != nil { // Drain may have missed it
 		pool.Close()
 	}
