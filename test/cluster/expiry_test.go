@@ -72,6 +72,8 @@ func TestClientCertificatesExpire(t *testing.T) {
 		const metrics = "/v1/agent/metrics?format=prometheus&token=root"
 		g.shows(server, metrics, `health_findings{about="",kind="certificate",severity="critical",variant=""} 1`)
 		g.shows(server, metrics, `security_handshakes_refused{cause="expired",listener="https"}`)
+		_, _ = io.Copy(io.Discard, tls.Client(g.connect(g.address("a")), &tls.Config{InsecureSkipVerify: true})) // it is refused
+		g.shows(server, metrics, `security_handshakes_refused{cause="no_certificate",listener="server"}`)
 		for _, path := range []string{"/_status/cluster?reports", "/_status/stores", timelinePath, metrics} {
 			if _, text := g.request(server, http.MethodGet, path, ""); strings.Contains(text, "shop") {
 				t.Errorf("%s has the name: %s", path, text)

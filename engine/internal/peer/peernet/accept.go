@@ -57,6 +57,7 @@ func (m *Mux) handshake(conn net.Conn) (fn func(net.Conn, string), from string, 
 		return nil, "", io.EOF // nothing follows
 	}
 	p, err := readPreamble(conn)
+	countRefusedTLS(conn, err)
 	if m.only != 0 && p.kind != m.only {
 		return nil, "", io.EOF
 	}
