@@ -32,6 +32,7 @@ var textBoundaries = map[string]string{
 	"failover.readStable":   "raft.StableStore defines a missing key by its text",
 	"membership.optional":   "raft.StableStore defines a missing key by its text",
 	"command.flagError":     "package flag has no typed errors",
+	"handshake.causeOf":     "package tls has no type for a missing certificate",
 	"logs.Parse":            "the YAML parser has no typed errors",
 	"textfile.syntax":       "json.SyntaxError has only a message",
 	"problem.Detail":        "it checks punctuation only",

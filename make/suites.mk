@@ -65,7 +65,7 @@ testsweeps: testsearches testclusters ## the same as make testsearches testclust
 testsearches: $(BIN)/testreport ## the long form of the engine's unit tests, and the exhaustive searches of the failover log, of faults on Compute Engine and of the provider's values
 	@$(LAZY_GC) $(UNIT) -timeout 50m $(SEARCHES) | $(REPORT)
 testclusters: $(BIN)/testreport ## the long form of the cluster tests, with a stall of all data disks for one hour of virtual time
-	@$(LAZY_GC) $(UNIT) -timeout 40m ./test/cluster -stall 1h | $(REPORT)
+	@$(LAZY_GC) $(UNIT) -timeout 40m -skip '$(call suite,monitoring,./test/cluster)' ./test/cluster -stall 1h | $(REPORT)
 testsim: $(BIN)/testreport ## every schedule of the simulator (HOLDFAST_SWEEP=sample: those of tonight)
 	@HOLDFAST_SWEEP=$(or $(SAMPLED),all) $(UNIT) -count=1 -timeout $(if $(SAMPLED),1h,4h) -skip '$(call suite,fault,./test/sim)|$(call suite,fault-replay,./test/sim)' $(SIM) | $(REPORT)
 

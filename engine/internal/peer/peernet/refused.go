@@ -7,7 +7,7 @@ import (
 	"errors"
 	"net"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/handshake"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/handshake"
 )
 
 // countRefusedTLS counts a caller whose first read has failed in the TLS handshake. One that is told to wait is not refused.

@@ -9,7 +9,7 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/handshake"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/handshake"
 )
 
 // observeHandshake receives the result of each handshake of the HTTPS listeners.
