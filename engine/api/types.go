@@ -121,6 +121,14 @@ type NodeStores struct {
 	Views *Views `json:"views,omitempty"`
 	// Replicas is the raft group of the default partition. Only its leader reports it, and older versions do not.
 	Replicas []Replica `json:"replicas,omitempty"`
+	// Authority is nil unless this server signs the certificates of client nodes with an authority of its own.
+	Authority *Authority `json:"authority,omitempty"`
+}
+
+// Authority is the enrollment authority of a server.
+type Authority struct {
+	ID        string    `json:"id"`
+	ExpiresAt time.Time `json:"expires_at"`
 }
 
 // Replica is a server of a raft group, as its leader sees it.

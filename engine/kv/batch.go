@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/undo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // A log entry is a batch: a header followed by commands, oldest first. Each command is length-prefixed, so that it can
@@ -355,7 +356,7 @@ func EffectOf(entry []byte) Effect {
 		e.ChangesACLs = e.ChangesACLs || f.op == OpObjects || f.op == OpSwitch
 		for name, value := range f.settings {
 			e.ChangesSettings = true
-			e.ChangesACLs = e.ChangesACLs || strings.HasPrefix(name, SettingsOfACL)
+			e.ChangesACLs = e.ChangesACLs || strings.HasPrefix(name, SettingsOfACL) && !settings.IsAuthority(name)
 			e.EnablesACLs = e.EnablesACLs || name == SettingACL && value != nil && *value == "true"
 		}
 	}

@@ -43,3 +43,19 @@ func TestGoldenRates(t *testing.T) {
 	}
 	golden(t, "snapshot.level13.golden", snapshotOf(t, m))
 }
+
+// Level 17 adds the enrollment authorities.
+func TestGoldenAuthorities(t *testing.T) {
+	const name = "acl.authority.0123456789abcdef0123456789abcdef"
+	authority := Command{Op: OpSettings, Settings: map[string]*string{name: new("MIIB+w=="), name + ".retired": new("2027-01-02T03:04:05Z")}}
+	m := New()
+	apply(t, m, Command{Op: OpLevel, Index: formatlevel.V16}, authority)
+	if got := m.Settings().Set; len(got) != 0 {
+		t.Errorf("level 16 accepted %v", got)
+	}
+	apply(t, m, Command{Op: OpLevel, Index: formatlevel.V17}, authority)
+	if got := m.Settings().Set; len(got) != len(authority.Settings) {
+		t.Errorf("level 17 has the settings %v", got)
+	}
+	golden(t, "snapshot.level17.golden", snapshotOf(t, m))
+}

@@ -7,15 +7,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/enrollment"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
@@ -107,30 +104,4 @@ func (n *Node) fitness(p *partition) (placement.Fitness, string) {
 		return placement.Impaired, "it is in maintenance mode"
 	}
 	return placement.Fit, ""
-}
-
-// Issuer signs the certificates of client nodes that enroll with a token.
-type Issuer = enrollment.Issuer
-
-// allowEnrollment makes the server port accept certificate requests, if that is configured.
-func (n *Node) allowEnrollment() {
-	if n.cfg.Issuer == nil {
-		return
-	}
-	first := n.partitions[0]
-	n.front.Mux().SetEnrollment(enrollment.New(enrollment.Options{
-		Issuer: n.cfg.Issuer, ResolveToken: n.access.Who, Audit: n.log.Named("enroll").Named("audit"),
-		Cluster: func(ctx context.Context) (enrollment.Cluster, error) {
-			if err := n.closed(); err != nil {
-				return enrollment.Cluster{}, err
-			}
-			catalog, _, err := first.Catalog(ctx, contract.Default)
-			c := enrollment.Cluster{Servers: slices.Concat(n.cfg.Servers, first.members.Servers()), Members: n.front.GossipMembers(), Catalog: catalog}
-			c.EncryptsGossip = n.cfg.Gossip != nil && len(n.cfg.Gossip.Key) > 0
-			if pool := n.front.Gossip(); pool != nil {
-				c.GossipKeys = pool.LocalKeys()
-			}
-			return c, err
-		},
-	}))
 }

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/backups"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/enrollment"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/history"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/resolver"
@@ -58,7 +59,8 @@ type Node struct {
 	access     *resolver.Resolver
 	setup      *setup.Manager
 	migration  *importer.Migration
-	services   *localstate.Agent // registered with this node
+	authority  *enrollment.Authority // nil unless the Issuer may need one
+	services   *localstate.Agent     // registered with this node
 	views      *publisher.Publisher
 	console    *console.Console
 

@@ -185,6 +185,7 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *
 		})
 		r.Use(n.access.Hooks())
 		n.setup = n.newSetup(r)
+		n.authority = n.newAuthority(r)
 		n.migration = n.newMigration(r)
 		r.Use(n.migration.Hooks())
 	}

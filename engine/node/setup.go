@@ -30,6 +30,7 @@ func (n *Node) onSettings(s kv.Settings) {
 	n.front.SetSettings(s.Set)
 	n.setup.OnSettings(s)
 	n.settingsChanged.Raise()
+	n.authority.Wake()
 }
 
 // SetupPending implements httpapi.SetupGate.

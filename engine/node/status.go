@@ -41,6 +41,7 @@ func (n *Node) Stores() api.NodeStores {
 		Data: n.quota.Usage(), History: n.timeline.Incidents(), Unauthenticated: n.front.Unauthenticated(), Views: n.views.Status(),
 	}
 	out.Replicas = n.replicas()
+	out.Authority = n.authority.Status()
 	if n.cfg.RunningConfig != nil {
 		out.Config = n.cfg.RunningConfig()
 	}
@@ -112,6 +113,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 		add(health.Credential, n.access.MethodsProblem(now))
 		add(health.Revoked, n.front.RevocationsProblem())
 	}
+	add(health.Certificate, n.authority.Problem(), n.authority.Weakness())
 	add(health.Backup, n.backups.Problem())
 	add(health.BackupRetention, n.backups.RetentionProblem())
 	add(health.SetupPending, n.setup.Problem())

@@ -305,6 +305,9 @@ func setText(f *File, r *row, text string) error {
 			return err
 		}
 	}
+	if r.kind() == reflect.String && r.merge == appends { // a list in a struct that must stay comparable
+		text = strings.TrimSpace(r.field(f).String() + " " + text)
+	}
 	value := reflect.New(r.typ).Elem()
 	if _, err := convert(value, text); err != nil {
 		return err

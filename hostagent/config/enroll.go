@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // AutoEncrypt is Consul's auto_encrypt block.
@@ -17,6 +18,9 @@ type AutoEncrypt struct {
 	// TLS makes a client node obtain its certificate from the servers, with the token in TokenFile.
 	TLS       bool   `json:"tls,omitempty"`
 	TokenFile string `json:"token_file,omitempty"`
+	// DNSSAN and IPSAN are further names for that certificate, separated by spaces. Files have lists.
+	DNSSAN string `json:"dns_san,omitempty"`
+	IPSAN  string `json:"ip_san,omitempty"`
 	// AllowTLS makes a server issue such certificates, valid for CertTTL.
 	AllowTLS *bool  `json:"allow_tls,omitempty"`
 	CertTTL  string `json:"cert_ttl,omitempty"`
@@ -35,6 +39,10 @@ type Enrollment struct {
 	TTL time.Duration
 	// CAKeyFile is as in AutoEncrypt.
 	CAKeyFile string `json:",omitzero"`
+	// Hosts has AutoEncrypt.DNSSAN and AutoEncrypt.IPSAN.
+	Hosts string `json:",omitzero"`
+	// LikeConsul needs no credential that the cluster does not otherwise require, and makes a node wait if it is refused.
+	LikeConsul bool `json:"-"`
 }
 
 // CAKey returns the file with the key of an external CA. By default it is next to the CA file, with the name that
@@ -62,7 +70,7 @@ func (f *File) enrollmentDir() string { return filepath.Join(f.DataDir, "tls") }
 func (f *File) autoEncrypt(c *Config) error {
 	a := f.AutoEncrypt
 	if !f.enrolls() {
-		c.ignore("only a client node with auto_encrypt.tls and without a certificate enrolls", "auto_encrypt.token_file")
+		c.ignore("only a client node with auto_encrypt.tls and without a certificate enrolls", "auto_encrypt.token_file", "auto_encrypt.dns_san", "auto_encrypt.ip_san")
 		if a.TLS {
 			c.ignore("the node is a server, or has a certificate", "auto_encrypt.tls")
 		}
@@ -77,10 +85,12 @@ func (f *File) autoEncrypt(c *Config) error {
 		c.unenforced("auto_encrypt.tls", "the node has no CA certificate to verify the servers with", "Set ca_file and server = false")
 	case f.enrolls():
 		e := Enrollment{Dir: f.enrollmentDir(), TokenFile: a.TokenFile, Token: cmp.Or(f.OtherSecurityKeys["acl.tokens.agent"], f.ACL.Tokens.Default)}
+		e.Hosts = strings.TrimSpace(a.DNSSAN + " " + a.IPSAN)
+		e.LikeConsul = f.Profile().Admits(profile.OpenEnrollment)
 		if f.DataDir == "" {
 			return refuse("data_dir", "", "auto_encrypt.tls needs a directory for the node's key", "Set data_dir.")
 		}
-		if e.TokenFile == "" && e.Token == "" && f.Encrypt == "" {
+		if e.TokenFile == "" && e.Token == "" && f.Encrypt == "" && !e.LikeConsul {
 			return refuse("auto_encrypt.token_file", "", "auto_encrypt.tls needs a token or, with an external CA, the gossip key",
 				"Set acl.tokens.agent or auto_encrypt.token_file; without ACLs, set encrypt on all nodes.")
 		}
@@ -96,6 +106,7 @@ func (f *File) autoEncrypt(c *Config) error {
 		}
 		c.TLS.Enrollment.TTL, _ = time.ParseDuration(cmp.Or(a.CertTTL, agentapi.OptionDefault("auto_encrypt.cert_ttl"))) // checked above
 		c.TLS.Enrollment.CAKeyFile = a.CAKeyFile
+		c.TLS.Enrollment.LikeConsul = f.Profile().Admits(profile.OpenEnrollment) && !f.Upgraded // it admits no node that it refused before
 	}
 	return nil
 }

@@ -25,6 +25,10 @@ func TestAutoEncrypt(t *testing.T) {
 	}{
 		{text: stored + token, want: Enrollment{Dir: "/data/tls", TokenFile: "/token"}, reconnect: 5 * time.Minute},
 		{text: stored + tls + `acl { enabled = true, tokens { agent = "s" } }` + "\n" + `advertise_reconnect_timeout = "30s"`, want: Enrollment{Dir: "/data/tls", Token: "s"}, reconnect: 30 * time.Second},
+		{
+			text: stored + `auto_encrypt { tls = true, token_file = "/token", dns_san = ["a", "b"], ip_san = ["10.0.0.1"] }`,
+			want: Enrollment{Dir: "/data/tls", TokenFile: "/token", Hosts: "a b 10.0.0.1"}, reconnect: 5 * time.Minute,
+		},
 		{text: stored + tls + `certs_dir = "/certs"`},
 		{text: stored + tls, err: "needs a token"},
 		{text: client + token, err: "Set data_dir"},

@@ -198,8 +198,8 @@ func declaredRows() []row {
 		{name: "auto_encrypt.tls", check: offOrTLS(invalidValue, useBoolean), enablesTLS: true},
 		{name: "auto_encrypt.token_file", standIn: "token"},
 		{name: "auto_encrypt.allow_tls", check: satisfied, checkRest: misspelling},
-		{name: "auto_encrypt.dns_san", ignored: fixedNames, suggest: true, check: satisfied, checkRest: misspelling},
-		{name: "auto_encrypt.ip_san", ignored: fixedNames, suggest: true, check: satisfied, checkRest: misspelling},
+		{name: "auto_encrypt.dns_san", merge: appends, check: satisfied, checkRest: misspelling},
+		{name: "auto_encrypt.ip_san", merge: appends, check: satisfied, checkRest: misspelling},
 		{name: "auto_config", guard: restricts},
 		{name: "auto_config.enabled", ignored: noAutoConfig, suggest: true,
 			check: offOrTLS(noAutoConfig, "Use auto_encrypt.tls, or configure certificates")},
@@ -294,7 +294,6 @@ func declaredRows() []row {
 const (
 	notReplicated   = "tokens are not replicated between datacenters"
 	fixedCache      = "servers cache nothing, and client nodes cache tokens for 1s"
-	fixedNames      = "an issued certificate has only the node's name and address"
 	noAutoConfig    = "servers do not send configuration to nodes that join"
 	noMesh          = "Holdfast has no service mesh"
 	fixedWAN        = "other datacenters are contacted with fixed timing"

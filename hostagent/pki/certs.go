@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/authority"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
@@ -35,6 +36,8 @@ type Certs struct {
 	options Options
 	current atomic.Pointer[Bundle]
 	wake    chan struct{} // Wake → Watch; depth 1; never closed
+
+	authorities authority.Trust
 
 	mu struct {
 		sync.Mutex // held during file reads, which may stall; handshakes never take it
@@ -231,7 +234,7 @@ const rpcProtocol = "holdfast-rpc"
 func (c *Certs) Server() *tls.Config {
 	return c.follow(func(b *Bundle) *tls.Config {
 		cfg := b.config(rpcProtocol)
-		cfg.ClientAuth, cfg.ClientCAs = tls.RequireAndVerifyClientCert, b.pool
+		cfg.ClientAuth, cfg.ClientCAs = tls.RequireAndVerifyClientCert, c.callerCAs(b)
 		if b.scope.Rules.Peers.Anonymous {
 			cfg.ClientAuth, cfg.ClientCAs = tls.RequireAnyClientCert, nil // the chain is verified below
 		}
@@ -239,7 +242,7 @@ func (c *Certs) Server() *tls.Config {
 			if _, _, err := b.node(s); err != nil || len(s.VerifiedChains) > 0 {
 				return err
 			}
-			return b.verifyPeer(s, b.scope.callerUsage())
+			return b.verifyPeer(s, b.scope.callerUsage(), &c.authorities)
 		}
 		return cfg
 	})
@@ -253,7 +256,7 @@ func (c *Certs) HTTPS() *tls.Config {
 			cfg.MinVersion, cfg.CipherSuites = tls.VersionTLS12, c.options.CipherSuites
 		}
 		if !c.options.AnyClient {
-			cfg.ClientAuth, cfg.ClientCAs = tls.RequireAndVerifyClientCert, b.pool
+			cfg.ClientAuth, cfg.ClientCAs = tls.RequireAndVerifyClientCert, c.callerCAs(b)
 			cfg.VerifyConnection = func(s tls.ConnectionState) error { _, _, err := b.peer(s); return err }
 		}
 		return cfg
@@ -275,12 +278,12 @@ func (c *Certs) follow(of func(*Bundle) *tls.Config) *tls.Config {
 func (c *Certs) Dial(node string) *tls.Config {
 	b := c.current.Load()
 	cfg := b.config(rpcProtocol)
-	b.expect(cfg, node)
+	b.expect(cfg, node, &c.authorities)
 	return cfg
 }
 
 // expect makes a client's configuration accept only the named node, or any node if the name is empty.
-func (b *Bundle) expect(cfg *tls.Config, node string) {
+func (b *Bundle) expect(cfg *tls.Config, node string, authorities *authority.Trust) {
 	cfg.RootCAs = b.pool
 	if node == "" || slices.ContainsFunc(b.CAs, IsExternal) {
 		cfg.InsecureSkipVerify = true // there is no single host name to check; the chain is verified below
@@ -297,7 +300,7 @@ func (b *Bundle) expect(cfg *tls.Config, node string) {
 		case len(s.VerifiedChains) > 0:
 			return nil
 		}
-		return b.verifyPeer(s, b.scope.listenerUsage(clientNode))
+		return b.verifyPeer(s, b.scope.listenerUsage(clientNode), authorities)
 	}
 }
 
@@ -356,7 +359,7 @@ func Probe(ctx context.Context, address string, b *Bundle) (InUse, error) {
 	asked := false
 	cfg := b.config("http/1.1")
 	cfg.NextProtos = append(cfg.NextProtos, rpcProtocol) // works with both the HTTPS and the RPC listener
-	b.expect(cfg, b.Self.Name)
+	b.expect(cfg, b.Self.Name, &authority.Trust{})
 	cfg.GetClientCertificate = func(r *tls.CertificateRequestInfo) (*tls.Certificate, error) {
 		asked, u.names = true, r.AcceptableCAs
 		return &b.pair, nil

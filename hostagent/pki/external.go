@@ -38,6 +38,9 @@ func (s Scope) Identify(leaf *x509.Certificate, cas []*x509.Certificate) (id Ide
 	if s.admitsAnonymous(leaf) {
 		return Identity{Role: Node}, true, nil
 	}
+	if id, ok := enrolled(leaf); ok { // before the names and the URI, which grant such a certificate no role
+		return id, true, nil
+	}
 	if hasExternalIssuer(leaf, cas) {
 		id, clientNode = s.identify(leaf)
 		return id, clientNode, nil
@@ -48,6 +51,9 @@ func (s Scope) Identify(leaf *x509.Certificate, cas []*x509.Certificate) (id Ide
 
 // named returns the role and node name in a certificate of an external CA. Wildcards grant no role.
 func (s Scope) named(cert *x509.Certificate) (id Identity, clientNode bool) {
+	if id, ok := enrolled(cert); ok {
+		return id, true
+	}
 	for _, role := range []string{"server", "client"} {
 		grants := func(name string) bool { return strings.EqualFold(name, s.name(role)) }
 		if !slices.ContainsFunc(cert.DNSNames, grants) {

@@ -116,8 +116,12 @@ func usagesOf(role Role) []x509.ExtKeyUsage {
 
 // verify checks the chain of the bundle's own certificate for each usage, and sets b.signer.
 func (b *Bundle) verify(intermediates []*x509.Certificate, usages []x509.ExtKeyUsage, now time.Time) error {
+	roots := b.pool
+	if _, ok := enrolled(b.Leaf); ok { // its authority follows it, and only the peers decide whether that is trusted
+		roots = poolOf(intermediates)
+	}
 	for _, u := range usages {
-		chains, err := b.Leaf.Verify(x509.VerifyOptions{Roots: b.pool, Intermediates: poolOf(intermediates), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{u}})
+		chains, err := b.Leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: poolOf(intermediates), CurrentTime: now, KeyUsages: []x509.ExtKeyUsage{u}})
 		if err != nil {
 			return err
 		}

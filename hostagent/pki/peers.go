@@ -13,6 +13,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/authority"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
@@ -115,12 +116,18 @@ func (s Scope) anonymous(in *inspection, p Paths, trust Trust, want Identity, no
 }
 
 // verifyPeer verifies the chain of the other end, which must have a certificate.
-func (b *Bundle) verifyPeer(s tls.ConnectionState, usage x509.ExtKeyUsage) error {
+func (b *Bundle) verifyPeer(s tls.ConnectionState, usage x509.ExtKeyUsage, authorities *authority.Trust) (err error) {
 	leaf := s.PeerCertificates[0]
 	if b.scope.admitsAnonymous(leaf) {
 		return nil
 	}
-	_, err := leaf.Verify(x509.VerifyOptions{Roots: b.pool, Intermediates: poolOf(s.PeerCertificates[1:]), KeyUsages: []x509.ExtKeyUsage{usage}})
+	roots := b.pool
+	if id, ok := authority.IssuerOf(leaf); ok {
+		if roots, err = authorities.Pool(id); err != nil {
+			return err
+		}
+	}
+	_, err = leaf.Verify(x509.VerifyOptions{Roots: roots, Intermediates: poolOf(s.PeerCertificates[1:]), KeyUsages: []x509.ExtKeyUsage{usage}})
 	return err
 }
 

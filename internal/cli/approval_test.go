@@ -14,7 +14,7 @@ import (
 )
 
 // destructive lists commands that must have a confirmation although their names do not say so.
-var destructive = []string{"cluster apply", "migrate", "operator accept-journal-loss", "operator level", "operator recover", "image seal", "tls rotate"}
+var destructive = []string{"cluster apply", "migrate", "operator accept-journal-loss", "operator level", "operator recover", "image seal", "tls rotate", "tls authority rotate"}
 
 // destructiveName matches the names of the other commands that must have one.
 var destructiveName = regexp.MustCompile(` (delete|destroy|deregister|purge|remove|reset|restore|retire|revoke)\b`)

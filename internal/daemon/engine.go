@@ -246,6 +246,7 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 		defer stop()
 		go certs.Watch(watch, pki.PollInterval) // not awaited, because it may block on a stalled disk
 		allowEnrollment(c, &cfg, certs)
+		followAuthorities(watch, c, &cfg, certs)
 	}
 	if c.TLS.Enrolls() {
 		renewing, stop := context.WithCancel(ctx)

@@ -131,7 +131,11 @@ func openHTTPSCerts(c *config.Config, log hclog.Logger) (*pki.Certs, error) {
 }
 
 func issuerOf(c *config.Config, certs *pki.Certs) *enroll.Issuer {
-	return &enroll.Issuer{Certs: certs, Dir: pki.Dir(filepath.Dir(c.TLS.CA)), ExternalKey: c.TLS.CAKey(), Scope: scopeOf(c), TTL: c.TLS.Enrollment.TTL}
+	e := c.TLS.Enrollment
+	return &enroll.Issuer{
+		Certs: certs, Dir: pki.Dir(filepath.Dir(c.TLS.CA)), ExternalKey: c.TLS.CAKey(), Scope: scopeOf(c), TTL: e.TTL,
+		KeyOptional: e.CAKeyFile == "" && !hasAgent(c), Open: e.LikeConsul,
+	}
 }
 
 // allowEnrollment makes a server with auto_encrypt.allow_tls issue certificates.
@@ -140,10 +144,19 @@ func allowEnrollment(c *config.Config, cfg *node.Config, certs *pki.Certs) {
 		return
 	}
 	issuer := issuerOf(c, certs)
-	if err := issuer.Check(); err != nil { // not fatal: the key may arrive later, and Consul's servers do not need it
+	if err := issuer.Check(); err != nil { // not fatal: the key may arrive later
 		cfg.Logger.Warn("auto_encrypt.allow_tls is set, but this server cannot issue certificates", "error", err)
 	}
 	cfg.Issuer = issuer
+}
+
+// followAuthorities lets a client node with a configured certificate verify those that have enrolled, until ctx is done.
+func followAuthorities(ctx context.Context, c *config.Config, cfg *node.Config, certs *pki.Certs) {
+	if c.Client == nil {
+		return
+	}
+	servers := lookup(c.Client.Join, defaultServerPort, cfg.Logger)
+	go enroll.Follow(ctx, certs, enroll.Options{Servers: servers, Dial: node.TCP{}.Dial, TLS: pki.Options{Scope: scopeOf(c)}})
 }
 
 // maxTokenFile is the maximum size of auto_encrypt.token_file, in bytes.
@@ -159,7 +172,7 @@ func enrollNode(ctx context.Context, c *config.Config, cfg *node.Config) error {
 	defer stop()
 	keeper, err := enroll.Start(waiting, enroll.Options{
 		Node: c.Node, Address: address, CAFile: c.TLS.CA, Dir: pki.Dir(e.Dir), Servers: cfg.Gossip.Lookup, Dial: node.TCP{}.Dial, Logger: log,
-		TLS: tlsOptions(c, log), GossipKey: c.Gossip.Key,
+		TLS: tlsOptions(c, log), GossipKey: c.Gossip.Key, Hosts: strings.Fields(e.Hosts), Patient: e.LikeConsul,
 		Token: func() (string, error) {
 			if e.TokenFile == "" {
 				return e.Token, nil

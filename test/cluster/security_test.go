@@ -105,8 +105,9 @@ func secured(issue issuer) func(*node.Config) {
 type credential struct {
 	c      *Cluster
 	name   string
-	certs  *pki.Certs // may be nil
-	backup []byte     // uncompressed; may be nil
+	certs  *pki.Certs       // may be nil
+	pair   *tls.Certificate // in place of certs; may be nil
+	backup []byte           // uncompressed; may be nil
 }
 
 // The wire values of the remaining connection kinds on the server port.
@@ -120,6 +121,9 @@ func (p credential) dial(address string) net.Conn {
 		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) {
 			return new(p.certs.Current().Certificate()), nil
 		}
+	}
+	if p.pair != nil {
+		cfg.GetClientCertificate = func(*tls.CertificateRequestInfo) (*tls.Certificate, error) { return p.pair, nil }
 	}
 	return tls.Client(p.c.connect(address), cfg)
 }

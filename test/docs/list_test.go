@@ -52,6 +52,7 @@ var notRun = map[ref]string{
 	{guide("migrate-from-consul"), "-server=false"}:     needsConsulNodes,
 	{guide("migrate-from-consul"), "consul agent"}:      needsConsulNodes,
 	{console, "export-pkcs12"}:                          "needs root on a dedicated host: certs.TestExportPKCS12",
+	{guide("own-ca"), "tls authority"}:                  "the script auto_encrypt.txtar of the command line runs it",
 	{guide("tls"), "tls revoke web-7"}:                  "the script acl.txtar of the command line runs it",
 }
 

@@ -51,7 +51,7 @@ func (s *machine) listedConfigLocked(p *process) node.Config {
 	c, id := &s.w.config, s.identity()
 	cfg := node.Config{
 		Cluster: "test", ClusterID: clusterID, Node: id.name, NodeID: "node-" + id.name, Security: id.security, Version: s.version(),
-		AdvertiseAddress: s.address(), Network: p.port, ListenHTTP: p.port.Listen, TimeOfDay: s.timeOfDay,
+		AdvertiseAddress: s.address(), Network: p.port, ListenHTTP: p.port.Listen, TimeOfDay: s.timeOfDay, Issuer: id.issuer,
 		Logger: &logger{Logger: hclog.NewNullLogger(), process: p},
 	}
 	if c.Gossip || c.Clients > 0 || c.Fleet > 0 || len(c.Expect) > 0 {

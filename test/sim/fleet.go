@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"net"
 	"net/http/httptrace"
+	"sync"
 	"sync/atomic"
 
 	"github.com/hashicorp/go-hclog"
@@ -20,6 +21,11 @@ import (
 type fleet struct {
 	nodes  []*fleetNode
 	atRest offered // during loadWindow before the first event
+
+	// For a fleet that enrolls.
+	caFile       string
+	renewing     sync.WaitGroup
+	stopRenewing context.CancelFunc
 }
 
 // A fleetNode is also its own node.Network, which counts all traffic to the servers except gossip.
@@ -80,12 +86,21 @@ func (w *world) startFleet() {
 	for _, s := range w.members() {
 		join = append(join, s.address())
 	}
+	var ctx context.Context
+	ctx, w.fleet.stopRenewing = context.WithCancel(context.Background())
 	for _, n := range w.fleet.nodes {
 		var err error
+		gossip := &node.Gossip{Join: join}
+		if w.config.Enroll {
+			if gossip.KeyID, err = w.enroll(ctx, n, join); err != nil {
+				w.Fail("enrolling %s: %v", n.name, err)
+				return
+			}
+		}
 		n.client, err = node.StartClient(node.Config{
 			Cluster: "test", ClusterID: clusterID, Node: n.name, NodeID: "node-" + n.name, Security: n.security,
 			AdvertiseAddress: w.net.IP(n.name) + ":8300", Network: n, ListenHTTP: n.Listen,
-			Gossip: &node.Gossip{Join: join}, Logger: hclog.NewNullLogger(),
+			Gossip: gossip, Logger: hclog.NewNullLogger(),
 		}, "")
 		if err != nil {
 			w.Fail("starting %s: %v", n.name, err)
@@ -95,6 +110,8 @@ func (w *world) startFleet() {
 }
 
 func (w *world) stopFleet() {
+	w.fleet.stopRenewing()
+	w.fleet.renewing.Wait()
 	for _, n := range w.fleet.nodes {
 		if n.client == nil {
 			continue

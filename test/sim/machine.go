@@ -29,6 +29,7 @@ type machine struct {
 	disks    disks
 	api      *api.Client   // the operator's
 	security node.Security // nil without TLS
+	issuer   node.Issuer   // nil unless the fleet enrolls
 
 	removed    atomic.Bool             // the operator has requested its removal, so it may exit
 	abandoned  atomic.Bool             // a recovery has excluded it, so it must exit

@@ -82,7 +82,9 @@ func newWorld(t *testing.T, config schedule.Cluster) *world {
 		spare.addDownFaults(1) // until it is added
 	}
 	err := os.Mkdir(w.backupDir(), 0o700)
-	if err == nil && config.TLS {
+	if err == nil && config.Enroll {
+		err = w.issueExternalCertificates(t)
+	} else if err == nil && config.TLS {
 		err = w.issueCertificates()
 	}
 	if err != nil {

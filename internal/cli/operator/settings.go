@@ -71,7 +71,11 @@ func settingsGet(ctx context.Context, t *command.Target, args []string, asJSON b
 		if slices.Contains(s.Set, name) {
 			origin = "set"
 		}
-		w.Printf("%s\t%s\t%s\n", name, s.Settings[name], origin)
+		value := s.Settings[name]
+		if settings.IsAuthorityCertificate(name) {
+			value = "(a certificate)"
+		}
+		w.Printf("%s\t%s\t%s\n", name, value, origin)
 	}
 	return w.Flush()
 }

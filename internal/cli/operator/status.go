@@ -152,7 +152,7 @@ func (r statusReport) print(out io.Writer, width int) error {
 	} else {
 		overview = r.printOverview(page)
 	}
-	return cmp.Or(overview, printBackup(page, lastBackup(r.nodes), r.now), printKVHistory(page, r.nodes), r.printDetails(page), page.Flush())
+	return cmp.Or(overview, printBackup(page, lastBackup(r.nodes), r.now), printKVHistory(page, r.nodes), printAuthorities(page, r.nodes), r.printDetails(page), page.Flush())
 }
 
 // printOverview writes the problems, and then the nodes.

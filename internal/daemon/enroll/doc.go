@@ -14,7 +14,9 @@
 //
 //	node.key  created once; it never leaves the machine, and proves to a server that a renewal comes from the same node
 //	ca.crt    the CAs of the last server that was contacted
-//	node.crt  the current certificate
+//	node.crt  the current certificate, followed by its issuer if that is an enrollment authority
+//
+//	authorities.crt  the enrollment authorities, which verify other client nodes and never a server
 //
 // Each file is replaced atomically. If a crash leaves a set that does not match, the node enrolls again at its next start.
 package enroll

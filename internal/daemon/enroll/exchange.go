@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/authority"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 )
 
@@ -38,28 +39,62 @@ func (k *Keeper) exchange(ctx context.Context, address string, t trust, renew bo
 			return err
 		}
 	}
+	if err := k.adoptAuthorities(conn); err != nil {
+		return err
+	}
 	var own *x509.Certificate
 	if k.Certs != nil {
 		own = k.Current().Leaf
 	}
-	if renew || due(own, conn.ConnectionState().PeerCertificates[0], cas, time.Now()) {
-		cert, err := k.request(conn, cas)
+	if renew || k.due(own, conn.ConnectionState().PeerCertificates[0], cas) {
+		chain, err := k.request(conn, cas)
 		if err == nil {
-			err = pki.WriteCerts(k.opts.Dir.Node().Cert, cert)
+			err = pki.WriteCerts(k.opts.Dir.Node().Cert, chain...)
 		}
 		if err != nil {
 			_ = k.load(cas, own) // the new CAs are useful even so, unless they exclude the current certificate
 			return err
 		}
-		own = cert
+		own = chain[0]
+		k.known.retiredSince = time.Time{}
+		k.reportOmitted(own)
 	}
 	return k.load(cas, own)
+}
+
+// due is like the function due, but also knows the certificates of enrollment authorities.
+func (k *Keeper) due(own, server *x509.Certificate, cas []*x509.Certificate) bool {
+	now := time.Now()
+	if own != nil {
+		if id, ok := authority.IssuerOf(own); ok {
+			return k.known.outdated(id, now) || inLastThird(own, now)
+		}
+	}
+	return due(own, server, cas, now)
+}
+
+// reportOmitted logs the requested names that a new certificate lacks.
+func (k *Keeper) reportOmitted(own *x509.Certificate) {
+	omitted := slices.DeleteFunc(slices.Clone(k.opts.Hosts), func(host string) bool {
+		return slices.Contains(own.DNSNames, host) || own.VerifyHostname(host) == nil
+	})
+	if len(omitted) == 0 {
+		return
+	}
+	why := "the servers sign with the key of their CA, which would let the node pose as these hosts"
+	if _, ok := authority.IssuerOf(own); ok {
+		why = "they are invalid, or match the name of the servers"
+	}
+	k.opts.Logger.Warn("the certificate lacks names from auto_encrypt.dns_san or ip_san", "names", omitted, "why", why)
 }
 
 // load activates the certificate files, unless cas and own are already in use.
 func (k *Keeper) load(cas []*x509.Certificate, own *x509.Certificate) (err error) {
 	if k.Certs == nil {
 		k.Certs, err = pki.Open(k.opts.Dir.Node(), k.identity, k.opts.TLS)
+		if err == nil {
+			k.Authorities().Set(k.known.list)
+		}
 		return err
 	}
 	if b := k.Current(); b.Leaf.Equal(own) && slices.EqualFunc(b.CAs, cas, (*x509.Certificate).Equal) {
@@ -77,10 +112,10 @@ func (k *Keeper) connect(ctx context.Context, address string, t trust) (_ *tls.C
 		return nil, nil, err
 	}
 	conn := tls.Client(raw, &tls.Config{
-		MinVersion: tls.VersionTLS13, NextProtos: []string{enrollproto.ALPN, nodeProtocol},
+		MinVersion: tls.VersionTLS13, NextProtos: []string{enrollproto.ALPNWithOffer, enrollproto.ALPN, nodeProtocol},
 		InsecureSkipVerify: true, // any server will do, so there is no host name; the chain is verified below
 		VerifyConnection: func(s tls.ConnectionState) (err error) {
-			if cas, err = t.verify(s.PeerCertificates, time.Now()); err == nil && (s.NegotiatedProtocol != enrollproto.ALPN || len(cas) == 0) {
+			if cas, err = t.verify(s.PeerCertificates, time.Now()); err == nil && (!enrollproto.Selected(s.NegotiatedProtocol) || len(cas) == 0) {
 				err = &enrollproto.Refusal{Why: "it does not issue certificates", Next: "Set auto_encrypt.allow_tls = true on the servers."}
 			}
 			return err
@@ -100,7 +135,8 @@ func (k *Keeper) connect(ctx context.Context, address string, t trust) (_ *tls.C
 	return nil, nil, err
 }
 
-func (k *Keeper) request(conn *tls.Conn, cas []*x509.Certificate) (*x509.Certificate, error) {
+// request returns a new certificate, followed by its issuer if that is an enrollment authority.
+func (k *Keeper) request(conn *tls.Conn, cas []*x509.Certificate) ([]*x509.Certificate, error) {
 	token, err := k.opts.Token()
 	if err != nil {
 		return nil, &enrollproto.Refusal{Why: "the token cannot be read: " + err.Error(), Next: "Write its secret to auto_encrypt.token_file."}
@@ -108,7 +144,9 @@ func (k *Keeper) request(conn *tls.Conn, cas []*x509.Certificate) (*x509.Certifi
 	if err := conn.SetDeadline(time.Now().Add(requestTimeout)); err != nil {
 		return nil, err
 	}
-	request := enrollproto.Request{Token: token, Node: k.opts.Node, Address: k.opts.Address, CSR: k.csr, Proof: enrollproto.Prove(k.opts.GossipKey, k.csr)}
+	request := enrollproto.Request{
+		Token: token, Node: k.opts.Node, Address: k.opts.Address, Hosts: k.opts.Hosts, CSR: k.csr, Proof: enrollproto.Prove(k.opts.GossipKey, k.csr),
+	}
 	if err := enrollproto.Write(conn, request); err != nil {
 		return nil, err
 	}
@@ -120,8 +158,14 @@ func (k *Keeper) request(conn *tls.Conn, cas []*x509.Certificate) (*x509.Certifi
 		return nil, response.Refusal
 	}
 	cert, err := x509.ParseCertificate(response.Certificate)
-	if err == nil && pki.Issuer(cert, cas) == nil {
-		err = errors.New("its CA changed during the request")
+	if err != nil {
+		return nil, err
 	}
-	return cert, err
+	if issuer := pki.Issuer(cert, k.known.list.Certs()); issuer != nil {
+		return []*x509.Certificate{cert, issuer}, nil
+	}
+	if pki.Issuer(cert, cas) == nil {
+		return nil, errors.New("its CA changed during the request")
+	}
+	return []*x509.Certificate{cert}, nil
 }

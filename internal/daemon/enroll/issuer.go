@@ -4,15 +4,18 @@
 package enroll
 
 import (
+	"cmp"
 	"crypto"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
 	"io/fs"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/authority"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 )
 
@@ -27,6 +30,10 @@ type Issuer struct {
 	Scope       pki.Scope
 	// TTL is the lifetime of a certificate.
 	TTL time.Duration
+	// KeyOptional leaves the signing to the server's enrollment authority while ExternalKey is not usable.
+	KeyOptional bool
+	// Open is as in authority.Terms.
+	Open bool
 }
 
 // TLS returns a configuration that presents the server's certificate and its CAs, and requests no client certificate.
@@ -45,8 +52,25 @@ func (i *Issuer) Check() error { return i.CheckWith(i.Certs.Current().CAs) }
 
 // CheckWith is Check for a server that trusts cas. It does not use Certs.
 func (i *Issuer) CheckWith(cas []*x509.Certificate) error {
+	if i.mayDelegate(cas) {
+		return nil
+	}
 	_, err := i.open(cas)
 	return err
+}
+
+func (i *Issuer) mayDelegate(cas []*x509.Certificate) bool { return i.KeyOptional && allExternal(cas) }
+
+// Delegation returns the terms for the server's enrollment authority, and whether that must sign.
+func (i *Issuer) Delegation() (_ authority.Terms, delegates bool) {
+	name := "server." + cmp.Or(i.Scope.Datacenter, "dc1") + "." + cmp.Or(strings.Trim(i.Scope.Domain, "."), "consul")
+	terms := authority.Terms{TTL: i.TTL, ServerName: strings.ToLower(name), Open: i.Open}
+	cas := i.Certs.Current().CAs
+	if !i.mayDelegate(cas) {
+		return terms, false
+	}
+	_, err := i.open(cas)
+	return terms, err != nil
 }
 
 // External reports whether all of the server's CAs are external.

@@ -25,10 +25,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// Options configure a Keeper. All but GossipKey and TLS are required.
+// Options configure a Keeper. All but Hosts, GossipKey, Patient and TLS are required.
 type Options struct {
 	// Node is the node's name, and Address its IP address.
 	Node, Address string
+	// Hosts are further IP addresses and DNS names for the certificate.
+	Hosts []string
 	// CAFile authenticates the servers at the first start. It is read again for each attempt.
 	CAFile string
 	Dir    pki.Dir
@@ -36,6 +38,8 @@ type Options struct {
 	Token func() (string, error)
 	// GossipKey authorizes a request without a token, if the CA is external.
 	GossipKey []byte
+	// Patient makes Start retry after any refusal, as Consul does, because the token may be created later.
+	Patient bool
 	// Servers returns host:port of the server ports to try.
 	Servers func(context.Context) []string
 	Dial    func(ctx context.Context, address string) (net.Conn, error)
@@ -62,6 +66,7 @@ type Keeper struct {
 	keyID    string
 	renew    bool   // the certificate is from an earlier run, so the address or the token may have changed
 	last     string // address of the server that responded last
+	known    authorities
 
 	busySince time.Time // zero unless the last check found only busy servers
 
@@ -80,6 +85,7 @@ func Start(ctx context.Context, o Options) (*Keeper, error) {
 	if err := k.openKey(); err != nil {
 		return nil, err
 	}
+	k.known.list = readAuthorities(o.Dir)
 	if k.renew = k.load(nil, nil) == nil; k.renew {
 		return k, nil
 	}
@@ -90,7 +96,7 @@ func Start(ctx context.Context, o Options) (*Keeper, error) {
 			return k, nil
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
-		case permanent:
+		case permanent && !o.Patient:
 			return nil, &agentapi.Error{What: "the node cannot obtain a certificate", Why: failure.Why, Next: failure.Next}
 		}
 		o.Logger.Warn("waiting for a certificate", "why", failure.Why, "next", failure.Next)
@@ -203,6 +209,9 @@ func (k *Keeper) check(ctx context.Context) (failure *enrollproto.Refusal, perma
 		err := k.exchange(ctx, address, t, k.renew)
 		if err == nil {
 			k.last, k.renew = address, false
+			if !k.known.current { // the server may be cut off from the others
+				k.last = ""
+			}
 			return nil, false
 		}
 		if stored := k.loadCAs(k.opts.Dir.CA()); stored != nil {

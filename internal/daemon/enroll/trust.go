@@ -62,5 +62,9 @@ func due(own, server *x509.Certificate, cas []*x509.Certificate, now time.Time) 
 	}
 	newest := cas[:1]
 	rotated := !pki.IsExternal(cas[0]) && pki.Issuer(server, newest) != nil && pki.Issuer(own, newest) == nil // external CAs have no order
-	return rotated || now.After(own.NotAfter.Add(-own.NotAfter.Sub(own.NotBefore)/3))
+	return rotated || inLastThird(own, now)
+}
+
+func inLastThird(c *x509.Certificate, now time.Time) bool {
+	return now.After(c.NotAfter.Add(-c.NotAfter.Sub(c.NotBefore) / 3))
 }

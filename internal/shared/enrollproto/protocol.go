@@ -5,7 +5,7 @@
 //
 // The node connects to the server port with TLS, the application protocol ALPN and no certificate. The server presents its
 // own certificate, followed by the CAs that it trusts, the newest first. A node that only checks the CAs closes the
-// connection. Otherwise it sends one Request and receives one Response, each as JSON.
+// connection. Otherwise it sends one Request and receives one Response, each as JSON. With ALPNWithOffer, the server first sends an Offer.
 package enrollproto
 
 import (
@@ -14,10 +14,32 @@ import (
 	"encoding/hex"
 	"encoding/json"
 	"io"
+	"time"
 )
 
 // ALPN selects this protocol in the TLS handshake.
 const ALPN = "holdfast-enroll"
+
+// ALPNWithOffer is listed in addition to ALPN by nodes that know enrollment authorities. Those are not among the CAs in the handshake,
+// because an earlier release would accept their certificates for servers.
+const ALPNWithOffer = "holdfast-enroll/2"
+
+// Selected reports whether a negotiated application protocol is a version of this one.
+func Selected(protocol string) bool { return protocol == ALPN || protocol == ALPNWithOffer }
+
+// An Offer lists the enrollment authorities that the cluster trusts.
+type Offer struct {
+	// Current is false if the server has no leader, and so lists nothing.
+	Current     bool        `json:"current"`
+	Authorities []Authority `json:"authorities,omitempty"`
+}
+
+// An Authority is an entry of an Offer.
+type Authority struct {
+	// Certificate is in DER.
+	Certificate []byte    `json:"certificate"`
+	Retired     time.Time `json:"retired,omitzero"`
+}
 
 // A Request asks for the certificate of a client node.
 type Request struct {
@@ -25,6 +47,8 @@ type Request struct {
 	Node  string `json:"node"`
 	// Address is the node's IP address. The certificate is valid for it only if the request comes from it.
 	Address string `json:"address"`
+	// Hosts are further IP addresses and DNS names. Only an enrollment authority signs them.
+	Hosts []string `json:"hosts,omitempty"`
 	// CSR is a certificate request in DER. Only its public key is used.
 	CSR []byte `json:"csr"`
 	// Proof is the result of Prove, if the node has a gossip key.
@@ -66,7 +90,7 @@ func (r *Refusal) Error() string { return r.Why + ". " + r.Next }
 const maxMessage = 16 << 10
 
 // Write sends a message.
-func Write[T Request | Response](w io.Writer, message T) error {
+func Write[T Offer | Request | Response](w io.Writer, message T) error {
 	return json.NewEncoder(w).Encode(message)
 }
 
@@ -74,6 +98,13 @@ func Write[T Request | Response](w io.Writer, message T) error {
 func Read[T Request | Response](r io.Reader) (message T, err error) {
 	err = json.NewDecoder(io.LimitReader(r, maxMessage)).Decode(&message)
 	return message, err
+}
+
+// ReadOffer receives an offer, which may be larger than other messages. Its sender must be a verified server.
+func ReadOffer(r io.Reader) (offer Offer, err error) {
+	const maxOffer = 2 << 20
+	err = json.NewDecoder(io.LimitReader(r, maxOffer)).Decode(&offer)
+	return offer, err
 }
 
 // KeyID identifies a public key, given as a SubjectPublicKeyInfo in DER.

@@ -49,6 +49,8 @@ const (
 	V15
 	// V16 adds OpStage and OpRevert with their records, and the description and the address in the author of a command.
 	V16
+	// V17 adds the settings that list the enrollment authorities.
+	V17
 
 	next
 )

@@ -23,6 +23,7 @@ const (
 	UnusableCertificate
 	UnnamedPeers
 	AnonymousPeers
+	OpenEnrollment
 	flaws
 )
 
@@ -56,6 +57,7 @@ var Flaws = [flaws]FlawRow{
 		"Set `verify_server_hostname` and `encrypt`",
 	},
 	AnonymousPeers: {health.Weak, "A client node has no certificate, or a server admits such nodes", "Give them certificates, and set `verify_incoming`"},
+	OpenEnrollment: {health.Weak, "With `auto_encrypt.allow_tls`, anyone who reaches the server port can obtain a certificate", "Set `encrypt`, or deny by default"},
 }
 
 // A Weakness is one occurrence of a flaw. Its texts contain no secret.

@@ -48,6 +48,10 @@ var Families = []Family{
 		Prefix: HistoryExclude, Placeholder: "<prefix>", OfKeys: true, Level: formatlevel.V14, Max: 64, Check: checkHistoryExclude,
 		Help: "`true` keeps the keys with this prefix out of the history, and purges what it has of them",
 	},
+	{
+		Prefix: Authority, Placeholder: "<id>", Level: formatlevel.V17, Max: 256, Check: checkAuthority,
+		Help: "the certificate of an authority that signs for `auto_encrypt`; servers maintain these settings, and `holdfast tls authority` shows them",
+	},
 }
 
 // FamilyOf returns the family of a setting and the subject in its name, or nil if it belongs to none.

@@ -73,7 +73,8 @@ type Cluster struct {
 	Locate  bool `key:"locate"` // servers search for one that has moved
 	Gossip  bool `key:"gossip"`
 	TLS     bool `key:"tls"`
-	ACLs    bool `key:"acls"` // default deny
+	Enroll  bool `key:"enroll"` // the CA is external and offline, and the fleet obtains its certificates from the servers
+	ACLs    bool `key:"acls"`   // default deny
 	Backups bool `key:"backups"`
 
 	Hop               time.Duration `key:"hop"`         // one-way delay between nodes

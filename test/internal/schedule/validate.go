@@ -28,6 +28,9 @@ func newScope(c Cluster) (*scope, error) {
 	if c.Fleet < 0 || c.Fleet > maxFleet {
 		return nil, fmt.Errorf("a fleet has at most %d nodes", maxFleet)
 	}
+	if c.Enroll && (!c.TLS || c.Fleet == 0) {
+		return nil, errors.New("enroll needs tls and a fleet")
+	}
 	if c.NoSettings && (c.ExitIfQuorum || c.AlwaysHedge || c.ACLs || c.Scrub != 0) {
 		return nil, errors.New("exit-if-quorum, always-hedge, acls and scrub are settings, which no-settings excludes")
 	}

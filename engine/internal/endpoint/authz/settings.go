@@ -36,6 +36,16 @@ func (g *Guard) RefuseSecretNames(ctx context.Context, change map[string]*string
 	return nil
 }
 
+// RefuseAuthorities refuses a change that would make the cluster trust an enrollment authority. A client may only retire or drop one.
+func RefuseAuthorities(change map[string]*string) error {
+	for name, value := range change {
+		if value != nil && settings.IsAuthorityCertificate(name) {
+			return request.BadRequest("only servers add enrollment authorities: to replace them, run `holdfast tls authority rotate`")
+		}
+	}
+	return nil
+}
+
 // ReadableSettings omits the settings whose names the caller may not read. Earlier releases accepted a name with a secret,
 // which only a caller that can reset it sees.
 func (g *Guard) ReadableSettings(ctx context.Context, s api.Settings) (api.Settings, error) {

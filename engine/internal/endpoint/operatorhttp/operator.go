@@ -124,11 +124,14 @@ func (e *Endpoints) Settings(w http.ResponseWriter, r *http.Request, p *request.
 		current := e.cfg.Backend.Settings()
 		maps.DeleteFunc(change.Settings, func(name string, value *string) bool {
 			was, known := current.Settings[name]
-			return known && value != nil && *value == was && !slices.Contains(change.Set, name)
+			return known && value != nil && *value == was && (!slices.Contains(change.Set, name) || settings.IsAuthority(name))
 		})
 		if len(change.Settings) == 0 {
 			return request.WriteJSON(w, true, p.Pretty)
 		}
+	}
+	if err := authz.RefuseAuthorities(change.Settings); err != nil {
+		return err
 	}
 	authz.AuditSettings(r.Context(), change.Settings)
 	cmd := kv.Command{Op: kv.OpSettings, Settings: change.Settings}

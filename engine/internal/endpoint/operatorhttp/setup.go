@@ -38,6 +38,9 @@ func (e *Endpoints) Setup(w http.ResponseWriter, r *http.Request, p *request.Par
 	if err := e.guard.RefuseSecretNames(r.Context(), change.Settings, e.cfg.Backend.Settings().Settings); err != nil {
 		return err
 	}
+	if err := authz.RefuseAuthorities(change.Settings); err != nil {
+		return err
+	}
 	authz.AuditSettings(r.Context(), change.Settings)
 	if err := request.ResultError(e.guard.Setup.CompleteSetup(r.Context(), change.Settings)); err != nil {
 		return err

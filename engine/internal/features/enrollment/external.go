@@ -21,7 +21,8 @@ type externalIssuer interface {
 }
 
 // authorizeLikeConsul decides a request to an external CA, whose clients were configured for Consul. They have a token with
-// node:write, or no token at all. Consul then gives a certificate to anyone; here the node must have the gossip key instead.
+// node:write, or no token at all. Consul then gives a certificate to anyone; here the node must have the gossip key instead,
+// unless the cluster has none and is open.
 // id is nil if ACLs are disabled.
 func (c Cluster) authorizeLikeConsul(id *acl.Identity, req enrollproto.Request) (accessor string, _ error) {
 	if id != nil {
@@ -31,6 +32,9 @@ func (c Cluster) authorizeLikeConsul(id *acl.Identity, req enrollproto.Request) 
 		if accessor = id.Accessor; accessor != acl.AnonymousID {
 			return accessor, nil
 		}
+	}
+	if c.open && !c.EncryptsGossip && len(c.GossipKeys) == 0 {
+		return accessor, nil
 	}
 	if c.EncryptsGossip && len(c.GossipKeys) == 0 {
 		return "", &enrollproto.Refusal{

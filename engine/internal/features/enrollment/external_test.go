@@ -53,6 +53,9 @@ func TestAuthorizeLikeConsul(t *testing.T) {
 		"no ACLs, and a removed key":   {keyed, nil, enrollproto.Prove([]byte("an old key"), csr), false},
 		"the proof of another request": {keyed, nil, enrollproto.Prove(current, nil), false},
 		"no ACLs, and no gossip key":   {Cluster{}, nil, nil, false},
+		"open":                         {Cluster{open: true}, nil, nil, true},
+		"open, but with a gossip key":  {Cluster{open: true, EncryptsGossip: true, GossipKeys: keyed.GossipKeys}, nil, nil, false},
+		"open, but with default deny":  {Cluster{open: true}, identity(acl.AnonymousID, "", false), nil, false},
 		"a member that renews":         {member(false), nil, nil, true},
 		"an unconfirmed member":        {member(true), nil, nil, false},
 	} {

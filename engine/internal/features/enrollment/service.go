@@ -4,11 +4,15 @@
 // Package enrollment decides which client nodes receive a certificate.
 //
 // Every request, including a renewal, needs a token with the enroll permission for the node's name, so deleting the token
-// stops renewals. An external CA also accepts the credentials that Consul's clients have (external.go). The package stores nothing and holds no key: an Issuer signs.
+// stops renewals. An external CA also accepts the credentials that Consul's clients have (external.go).
+//
+// An Issuer signs, or else the server's own Authority, whose KeyFile is all that the package stores.
 package enrollment
 
 import (
 	"context"
+	"crypto/ecdsa"
+	"crypto/elliptic"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -28,6 +32,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/authority"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
@@ -44,6 +49,10 @@ type Issuer interface {
 // Options configure a Service.
 type Options struct {
 	Issuer Issuer
+	// Authority signs if the Issuer is a Delegator that lacks its key. It may be nil.
+	Authority *Authority
+	// Offer returns the authorities of the cluster. It does not block.
+	Offer func() enrollproto.Offer
 	// Cluster returns the nodes of the cluster, from a state as recent as the leader's.
 	Cluster func(context.Context) (Cluster, error)
 	// ResolveToken resolves a token. The identity is nil while ACLs are disabled.
@@ -84,27 +93,45 @@ func WithoutCluster(issuer Issuer) *Service {
 	err := errors.New("it has not joined a cluster yet")
 	return New(Options{
 		Issuer: issuer, Audit: hclog.NewNullLogger(),
+		Offer:        func() enrollproto.Offer { return enrollproto.Offer{} },
 		Cluster:      func(context.Context) (Cluster, error) { return Cluster{}, err },
 		ResolveToken: func(context.Context, string) (*acl.Identity, error) { return nil, err },
 	})
 }
 
 // TLS implements peernet.Enrollment.
-func (s *Service) TLS() *tls.Config { return s.opts.Issuer.TLS() }
+func (s *Service) TLS() *tls.Config {
+	cfg := s.opts.Issuer.TLS().Clone()
+	cfg.NextProtos = append([]string{enrollproto.ALPNWithOffer}, cfg.NextProtos...)
+	return cfg
+}
+
+// A call is a request with what the connection shows about its sender.
+type call struct {
+	enrollproto.Request
+	from string // host:port
+	// offered means that the sender has received an offer, and so can use the certificate of an authority.
+	offered bool
+}
 
 // Serve implements peernet.Enrollment.
 func (s *Service) Serve(ctx context.Context, conn net.Conn) {
+	secured, ok := conn.(interface{ ConnectionState() tls.ConnectionState })
+	offered := ok && secured.ConnectionState().NegotiatedProtocol == enrollproto.ALPNWithOffer
+	if offered && enrollproto.Write(conn, s.opts.Offer()) != nil {
+		return // the node retries
+	}
 	req, err := enrollproto.Read[enrollproto.Request](conn)
 	if err != nil {
 		return // usually a node that only checks the CAs
 	}
-	response := s.respond(ctx, req, conn.RemoteAddr().String())
+	response := s.respond(ctx, call{Request: req, from: conn.RemoteAddr().String(), offered: offered})
 	if err := conn.SetWriteDeadline(time.Now().Add(timeout)); err == nil {
 		_ = enrollproto.Write(conn, response) // the node retries
 	}
 }
 
-func (s *Service) respond(ctx context.Context, req enrollproto.Request, from string) enrollproto.Response {
+func (s *Service) respond(ctx context.Context, req call) enrollproto.Response {
 	select {
 	case s.slots <- struct{}{}:
 	default:
@@ -115,10 +142,10 @@ func (s *Service) respond(ctx context.Context, req enrollproto.Request, from str
 	done := make(chan enrollproto.Response, 1) // one value; never closed
 	go func() {                                // not waited for: the disk with the key may hang
 		defer func() { <-s.slots }()
-		cert, err := s.issue(ctx, req, from)
+		cert, err := s.issue(ctx, req)
 		switch refusal, refused := errors.AsType[*enrollproto.Refusal](err); {
 		case refused:
-			s.auditRefusal(req.Node, from, refusal)
+			s.auditRefusal(req.Node, req.from, refusal)
 			done <- enrollproto.Response{Refusal: refusal}
 		case err != nil:
 			done <- unavailable(err)
@@ -157,7 +184,7 @@ func unavailable(err error) enrollproto.Response {
 	}}
 }
 
-func (s *Service) issue(ctx context.Context, req enrollproto.Request, from string) ([]byte, error) {
+func (s *Service) issue(ctx context.Context, req call) ([]byte, error) {
 	if nodename.Check(req.Node) != nil {
 		return nil, &enrollproto.Refusal{Why: "the node name is invalid", Next: nodename.Rule}
 	}
@@ -165,7 +192,9 @@ func (s *Service) issue(ctx context.Context, req enrollproto.Request, from strin
 	if err != nil {
 		return nil, err
 	}
-	accessor, err := s.authorize(ctx, req, cluster)
+	terms, delegated := s.delegation()
+	cluster.open = delegated && terms.Open
+	accessor, err := s.authorize(ctx, req.Request, cluster)
 	if err != nil {
 		return nil, err
 	}
@@ -176,7 +205,7 @@ func (s *Service) issue(ctx context.Context, req enrollproto.Request, from strin
 	if err != nil {
 		return nil, &enrollproto.Refusal{Why: "the certificate request is invalid: " + err.Error(), Next: "Send a signed PKCS #10 request."}
 	}
-	source, _, _ := net.SplitHostPort(from) // a connection's address is always valid
+	source, _, _ := net.SplitHostPort(req.from) // a connection's address is always valid
 	keyID := enrollproto.KeyID(csr.RawSubjectPublicKeyInfo)
 	if setting := settings.RevocationsIn(cluster.Catalog.Settings().Set).Match(req.Node, keyID); setting != "" {
 		return nil, &enrollproto.Refusal{
@@ -187,11 +216,38 @@ func (s *Service) issue(ctx context.Context, req enrollproto.Request, from strin
 	if refusal := cluster.checkName(req.Node, keyID, source); refusal != nil {
 		return nil, refusal
 	}
-	cert, err := s.opts.Issuer.Sign(req.CSR, req.Node, hosts(req.Address, from))
+	var cert []byte
+	if delegated {
+		cert, err = s.signWithAuthority(req, csr, terms)
+	} else {
+		cert, err = s.opts.Issuer.Sign(req.CSR, req.Node, hosts(req.Address, req.from))
+	}
 	if err == nil {
-		s.opts.Audit.Info("issued a client node certificate", "node", req.Node, "key", keyID, "from", from, "accessor", accessor)
+		s.opts.Audit.Info("issued a client node certificate", "node", req.Node, "key", keyID, "from", req.from, "accessor", accessor)
 	}
 	return cert, err
+}
+
+func (s *Service) delegation() (_ authority.Terms, delegated bool) {
+	if d, ok := s.opts.Issuer.(Delegator); ok {
+		return d.Delegation()
+	}
+	return authority.Terms{}, false
+}
+
+// signWithAuthority also signs the names that the node has chosen, because clients that verify servers do not trust an authority.
+func (s *Service) signWithAuthority(req call, csr *x509.CertificateRequest, terms authority.Terms) ([]byte, error) {
+	if !req.offered {
+		return nil, &enrollproto.Refusal{Why: "the server does not have the key of its CA, which nodes of this release need", Next: "Upgrade this node."}
+	}
+	if key, ok := csr.PublicKey.(*ecdsa.PublicKey); !ok || key.Curve != elliptic.P256() {
+		return nil, &enrollproto.Refusal{Why: "the certificate request has another type of key", Next: "Use an ECDSA key on P-256."}
+	}
+	signer, err := s.opts.Authority.current()
+	if err != nil {
+		return nil, err
+	}
+	return signer.Sign(csr.PublicKey, req.Node, append(hosts(req.Address, req.from), req.Hosts...), time.Now(), terms.TTL)
 }
 
 // authorize returns the accessor of the token that permits a request. It is empty if ACLs are disabled.
@@ -236,6 +292,8 @@ type Cluster struct {
 	GossipKeys [][]byte
 	// EncryptsGossip is true if this server is configured with a gossip key. GossipKeys is empty until gossip has started.
 	EncryptsGossip bool
+
+	open bool // see authority.Terms.Open
 }
 
 // checkName returns why the holder of a key, at an IP address, cannot have a name, or nil.

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // A server enforces the acl block of its configuration as soon as it starts. It also writes the block to the cluster's
@@ -63,6 +64,9 @@ func (a *Resolver) OnlyConfigured(state kv.Catalog) bool {
 	config := &a.opts.Config
 	configured := config.Settings()
 	for name, value := range state.Settings().Set {
+		if settings.IsAuthority(name) { // the server has written it
+			continue
+		}
 		if want, ok := configured[name]; !ok || value != want {
 			return false
 		}
@@ -112,11 +116,11 @@ func (a *Resolver) replicateOnce(ctx context.Context) error {
 			return fmt.Errorf("creating the initial management token: %w", err)
 		}
 	}
-	settings := a.missingSettings()
-	if len(settings) == 0 {
+	missing := a.missingSettings()
+	if len(missing) == 0 {
 		return a.storeInitialSecret(ctx)
 	}
-	res, err := a.replica.Apply(ctx, kv.Command{Op: kv.OpSettings, Settings: settings})
+	res, err := a.replica.Apply(ctx, kv.Command{Op: kv.OpSettings, Settings: missing})
 	if err != nil {
 		return fmt.Errorf("changing the ACL settings: %w", err)
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // maxName is the length at which the name of a session, or the description of a token, is truncated.
@@ -154,9 +155,12 @@ func describeSetting(e *api.TimelineEvent, n *kv.Notice) {
 	change := n.Setting()
 	change.From, change.To = clip(change.From, maxName), clip(change.To, maxName)
 	e.Action, e.Subject, e.Setting = "settings.update", n.Name, &change
-	if n.Removed {
+	switch {
+	case settings.IsAuthorityCertificate(n.Name):
+		e.Summary = fmt.Sprintf("the enrollment authority %s was %s", strings.TrimPrefix(n.Name, settings.Authority), either(n.Removed, "dropped", "created"))
+	case n.Removed:
 		e.Summary = fmt.Sprintf("the setting %s was reset to its default from %s", n.Name, change.From)
-	} else {
+	default:
 		e.Summary = fmt.Sprintf("the setting %s was changed from %s to %s", n.Name, cmp.Or(change.From, "its default"), change.To)
 	}
 }

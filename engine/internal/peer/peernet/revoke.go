@@ -8,7 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"net"
+	"slices"
+	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/authority"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 )
 
@@ -21,6 +25,8 @@ type Credential struct {
 	Node   string
 	KeyID  string
 	Server bool
+	// Authority is the ID of the enrollment authority that has signed it, if any.
+	Authority string
 }
 
 // credentialOf returns false unless the other end has the certificate of a node.
@@ -30,7 +36,10 @@ func credentialOf(s Security, state *tls.ConnectionState) (Credential, bool) {
 		return Credential{}, false
 	}
 	roles, ok := s.(Roles)
-	return Credential{Node: name, KeyID: enrollproto.KeyID(state.PeerCertificates[0].RawSubjectPublicKeyInfo), Server: !ok || roles.MayServe(*state)}, true
+	leaf := state.PeerCertificates[0]
+	c := Credential{Node: name, KeyID: enrollproto.KeyID(leaf.RawSubjectPublicKeyInfo), Server: !ok || roles.MayServe(*state)}
+	c.Authority, _ = authority.IssuerOf(leaf)
+	return c, true
 }
 
 // CredentialOf returns the credential of the other end of a connection of a Mux. It returns false without TLS.
@@ -59,7 +68,8 @@ func layer[T net.Conn](conn net.Conn) (found T, ok bool) {
 	}
 }
 
-// A Revoker returns an error that wraps ErrRevoked if a client node's credential is revoked. It does not block.
+// A Revoker returns an error if a client node's credential is no longer valid. It wraps ErrRevoked if the credential is revoked. It
+// does not block.
 type Revoker func(c Credential, from net.Addr) error
 
 // admit checks the credential of a connection, and attaches it for ConnSet.CloseRevoked.
@@ -138,4 +148,14 @@ func (s *ConnSet) CloseRevoked(revoked func(Credential) bool) {
 	for _, conn := range found {
 		_ = conn.Close() // its user sees the error
 	}
+}
+
+// NamesServer reports whether an enrollment authority has signed a credential for the name of a server. Only a stolen key does.
+func (m *Mux) NamesServer(c Credential) bool {
+	if c.Authority == "" {
+		return false
+	}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	return slices.ContainsFunc(m.mu.servers, func(s contract.Server) bool { return strings.EqualFold(s.Name, c.Node) })
 }

@@ -193,7 +193,7 @@ func (m *Mux) listenerTLS() *tls.Config {
 // enrolls reports whether an accepted connection is for enrollment. If the TLS handshake fails, the next read returns its error.
 func (m *Mux) enrolls(conn net.Conn) bool {
 	c, ok := conn.(*securedConn)
-	return ok && m.enrollment.Load() != nil && c.HandshakeContext(m.ctx) == nil && c.ConnectionState().NegotiatedProtocol == enrollproto.ALPN
+	return ok && m.enrollment.Load() != nil && c.HandshakeContext(m.ctx) == nil && enrollproto.Selected(c.ConnectionState().NegotiatedProtocol)
 }
 
 func (m *Mux) handshakeFailed() {

@@ -62,6 +62,12 @@ func (f *Frontend) SetRevoked(set map[string]string) {
 
 // refuseRevoked is the node's peernet.Revoker.
 func (f *Frontend) refuseRevoked(c peernet.Credential, from net.Addr) error {
+	if f.dropped(c) {
+		return errDropped
+	}
+	if f.mux.NamesServer(c) {
+		return errServerName
+	}
 	name := f.Revoked().Match(c.Node, c.KeyID)
 	if name == "" {
 		return nil

@@ -1,0 +1,48 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package settings
+
+import (
+	"errors"
+	"regexp"
+	"strings"
+)
+
+// The settings that list the enrollment authorities (package authority). They are ACL settings for the reasons that revocations are.
+const (
+	// Authority, followed by the ID of an authority, has its certificate in base64. Only servers set it.
+	Authority = ACLPrefix + "authority."
+	// RetiredSuffix follows that name in the setting with the time at which the authority was retired.
+	RetiredSuffix = ".retired"
+)
+
+// Replicas validate changes against these expressions, so they must not change. Parsing the certificate would make the result depend on
+// the version of Go.
+var (
+	authorityID          = regexp.MustCompile(`^[0-9a-f]{32}$`)
+	authorityCertificate = regexp.MustCompile(`^[A-Za-z0-9+/]+={0,2}$`)
+	authorityRetired     = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$`)
+)
+
+func checkAuthority(subject, value string) error {
+	const maxCertificate = 4096
+	id, retired := strings.CutSuffix(subject, RetiredSuffix)
+	switch {
+	case !authorityID.MatchString(id):
+		return errors.New("the ID of an authority has 32 hexadecimal digits")
+	case retired && !authorityRetired.MatchString(value):
+		return errors.New("the value is not a time such as 2006-01-02T15:04:05Z")
+	case !retired && (len(value) > maxCertificate || !authorityCertificate.MatchString(value)):
+		return errors.New("the value is not a certificate in base64")
+	}
+	return nil
+}
+
+// IsAuthority reports whether a setting describes an enrollment authority.
+func IsAuthority(name string) bool { return strings.HasPrefix(name, Authority) }
+
+// IsAuthorityCertificate reports whether a setting has the certificate of an enrollment authority.
+func IsAuthorityCertificate(name string) bool {
+	return IsAuthority(name) && !strings.HasSuffix(name, RetiredSuffix)
+}
