@@ -259,7 +259,7 @@ testdocs: build deps terraform $(BIN)/testreport $(LATEST_RELEASE) ## run the co
 	  HOLDFAST_TEST_DOCS=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -count=1 -parallel $(JOBS) -timeout 30m $(DOCS_ARGS) ./test/docs | $(REPORT)
 
 .PHONY: testundo
-testundo: terraform $(BIN)/testreport ## undo random mistakes, and deletions under Patroni, Vault and Terraform
+testundo: build terraform $(BIN)/testreport ## undo random mistakes, and deletions under Patroni, Vault and Terraform
 	@scripts/deps.sh patroni
 	@$(call on_path,FIND_VAULT) \
 	  HOLDFAST_TEST_UNDO=1 HOLDFAST_SWEEP=$(or $(SAMPLED),all) TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -count=1 -timeout 30m ./test/undo | $(REPORT)

@@ -24,10 +24,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-func newProgramSite(t *testing.T) *site {
+func requireSuite(t *testing.T) {
 	if os.Getenv("HOLDFAST_TEST_UNDO") == "" {
 		t.Skip("HOLDFAST_TEST_UNDO is not set: make testundo runs this")
 	}
+}
+
+func newProgramSite(t *testing.T) *site {
+	requireSuite(t)
 	return newSite(t, cluster.Options{Servers: 1}, nil)
 }
 

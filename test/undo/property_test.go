@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"maps"
 	"math/rand/v2"
+	"os"
+	"path/filepath"
 	"slices"
 	"sync"
 	"testing"
@@ -17,7 +19,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
@@ -32,6 +33,10 @@ type round struct {
 	write  api.Write
 	keys   []string
 	admin  *api.Client
+	// culprit is the accessor ID of the mistake's token, whose secret is in culpritFile.
+	culprit, culpritFile string
+	dir                  string
+	place                int // selects the command whose undo is run
 
 	mu   sync.Mutex
 	want map[string]string // the last acknowledged value that is not the mistake's
@@ -40,36 +45,26 @@ type round struct {
 const (
 	hotKeys   = 4
 	lockedKey = hotKeys
-	fewKeys   = 16
 )
-
-// A mistake changes keys, and returns a command with which an operator would look for it.
-type mistake struct {
-	name string
-	keys int
-	make func(r *round, ctx context.Context, c *api.Client) (search string)
-}
-
-var mistakes = []mistake{
-	{"a recursive deletion", fewKeys, (*round).deleteTree},
-	{"a transaction", fewKeys, (*round).transact},
-	{"a loop", fewKeys, (*round).loop},
-	{"an overwrite", fewKeys, (*round).overwrite},
-	{"a large deletion", 3 * kv.MaxEdits, (*round).deleteTree},
-}
 
 // TestPrintedUndo makes random mistakes among writers and sessions, with wrong clocks and elections. Without a sweep, it makes each
 // kind of mistake once.
 func TestPrintedUndo(t *testing.T) {
 	sweep := sample.Read(t)
-	rounds := map[sample.Extent]int{sample.Sample: 50, sample.All: 300}[sweep.Extent]
+	rounds := map[sample.Extent]int{sample.Sample: 3 * len(mistakes), sample.All: 15 * len(mistakes)}[sweep.Extent]
 	if sweep.Extent == sample.Default {
 		rounds, sweep.Seed = len(mistakes), 1
 	}
 	s := newSite(t, cluster.Options{Stores: 2}, map[string]time.Duration{"a": 2 * time.Hour, "b": -time.Hour})
 	for i := 0; i < rounds && !t.Failed(); i++ {
-		r := &round{site: s, rand: rand.New(rand.NewPCG(sweep.Seed, uint64(i))), prefix: fmt.Sprint("r", i, "/"), want: map[string]string{}}
-		r.play(mistakes[i%len(mistakes)])
+		newRound(s, sweep.Seed, i).play(mistakes[i%len(mistakes)])
+	}
+}
+
+func newRound(s *site, seed uint64, i int) *round {
+	return &round{
+		site: s, rand: rand.New(rand.NewPCG(seed, uint64(i))), prefix: fmt.Sprint("r", i, "/"), want: map[string]string{},
+		dir: s.t.TempDir(), place: i%len(mistakes) + i/len(mistakes),
 	}
 }
 
@@ -80,16 +75,20 @@ func (r *round) play(m mistake) {
 	r.address, r.write = via.HTTPAddr(), api.Write{Partition: partition}
 	r.admin = r.client(rootToken)
 	culprit := r.token(r.prefix)
+	r.culprit, r.culpritFile = culprit.AccessorID, filepath.Join(r.dir, "token")
+	r.must(os.WriteFile(r.culpritFile, []byte(culprit.SecretID), 0o600))
 	r.fill(m.keys)
 	stopWriters := r.startWriters()
 	defer stopWriters()
-	search := m.make(r, r.t.Context(), r.client(culprit.SecretID))
+	m.make(r)
+	undos := r.wholeUndos()
 
 	election := r.rand.IntN(3) // none, before the undo, or during it
 	if election == 1 {
 		r.Kill(leader)
+		r.eventually(r.history(r.lastKey()))
 	}
-	line := r.advice(search) + " -auto-approve -json"
+	line := undos[r.place%len(undos)] + " -auto-approve -json"
 	r.t.Logf("%s: %s, election %d: %s", r.prefix, m.name, election, line)
 	var out string
 	var err error
@@ -108,7 +107,7 @@ func (r *round) play(m mistake) {
 	r.must(err)
 	stopWriters()
 	r.checkKeys()
-	r.checkReport(out, culprit.AccessorID, retried)
+	r.checkReport(out, retried)
 	if election > 0 {
 		cluster.Eventually(r.t, "the restart", r.Start(leader).Ready)
 	}
@@ -163,78 +162,26 @@ func (r *round) startWriters() (stop func()) {
 	}
 }
 
-// losesLock notes that the mistake deletes the key of the session, which must not return.
-func (r *round) losesLock() {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	delete(r.want, r.keys[lockedKey])
-}
-
-func (r *round) history(arguments string) string {
-	return "holdfast kv history -partition " + r.write.Partition + " " + arguments
-}
-
-func (r *round) historyOrEvents() string {
-	if r.rand.IntN(2) == 0 {
-		return "holdfast events -kind deletion -subject " + r.prefix
-	}
-	return r.history("-recurse -deletions " + r.prefix)
-}
-
-func (r *round) deleteTree(ctx context.Context, c *api.Client) string {
-	r.losesLock()
-	r.must(c.DeleteTree(ctx, r.prefix, r.write))
-	return r.historyOrEvents()
-}
-
-func (r *round) transact(ctx context.Context, c *api.Client) string {
-	r.losesLock()
-	ops := []api.TxnOp{{Verb: api.VerbSet, Key: r.prefix + "created"}}
-	for i, key := range r.keys {
-		if i%2 == lockedKey%2 || r.rand.IntN(2) == 0 {
-			ops = append(ops, api.TxnOp{Verb: api.VerbDelete, Key: key})
-		} else {
-			ops = append(ops, api.TxnOp{Verb: api.VerbSet, Key: key, Value: []byte("wrong")})
-		}
-	}
-	_, err := c.Txn(ctx, ops, r.write.Partition)
-	r.must(err)
-	return r.historyOrEvents()
-}
-
-func (r *round) loop(ctx context.Context, c *api.Client) string {
-	r.losesLock()
-	last := len(r.keys) - 1
-	for _, i := range append(r.rand.Perm(last), last) {
-		r.must(c.Delete(ctx, r.keys[i], r.write))
-	}
-	return r.history("-recurse -deletions -limit 3 " + r.prefix)
-}
-
-func (r *round) overwrite(ctx context.Context, c *api.Client) string {
-	key := r.keys[len(r.keys)-1]
-	r.must(c.Put(ctx, key, []byte("wrong"), r.write))
-	return r.history(key)
-}
-
-func (r *round) checkKeys() {
+func (r *round) currentKeys() map[string]string {
 	pairs, _, err := r.admin.List(r.t.Context(), r.prefix, api.Read{Partition: r.write.Partition})
 	r.must(err)
 	got := map[string]string{}
 	for _, p := range pairs {
 		got[p.Key] = string(p.Value)
 	}
-	if !maps.Equal(r.want, got) {
+	return got
+}
+
+func (r *round) checkKeys() {
+	if got := r.currentKeys(); !maps.Equal(r.want, got) {
 		r.t.Errorf("the keys (-want +got):\n%.3000s", cmp.Diff(r.want, got))
 	}
 }
 
 // checkReport requires that each key of the mistake was either restored by one command or reported as skipped.
-func (r *round) checkReport(out, culprit string, retried bool) {
+func (r *round) checkReport(out string, retried bool) {
 	var report struct{ Result *api.KVRestored }
-	var history api.KVHistory
 	r.must(json.Unmarshal([]byte(out), &report))
-	r.must(json.Unmarshal([]byte(r.eventually(r.history("-json -limit 0 -recurse "+r.prefix))), &history))
 	done := report.Result
 	if done == nil { // an attempt with an unknown outcome has done it
 		if !retried {
@@ -242,22 +189,30 @@ func (r *round) checkReport(out, culprit string, retried bool) {
 		}
 		return
 	}
-	affected, restored := 0, map[string]bool{}
-	for _, one := range history.Revisions {
+	swept, named, restored := 0, map[string]bool{}, map[string]bool{}
+	for _, one := range r.revisions("") {
 		switch {
-		case one.Accessor == culprit:
-			affected += max(one.Removed, 1)
+		case one.Accessor == r.culprit && one.Action == api.KVDeleteTree:
+			swept += one.Removed
+		case one.Accessor == r.culprit:
+			named[one.Key] = true
 		case one.Index == done.Change.First:
 			restored[one.Key] = true
 		}
 	}
 	o := done.Omitted
-	if done.Total() != len(restored) || done.Total()+o.Skipped != affected || o.Skipped != len(o.Skips) || o.Unrecorded > 0 || done.Final {
-		r.t.Errorf("of %d keys, %d were restored, but the report is %+v with %+v", affected, len(restored), done, o)
+	if done.Total() != len(restored) || done.Total()+o.Skipped < swept || o.Skipped != len(o.Skips) || o.Unrecorded > 0 || done.Final {
+		r.t.Errorf("%d keys were restored, but the report is %+v with %+v", len(restored), done, o)
 	}
 	for _, s := range o.Skips {
+		delete(named, s.Key)
 		if restored[s.Key] || (s.Reason == api.KVSkipSession) != (s.Key == r.keys[lockedKey]) {
 			r.t.Errorf("the report has %+v", s)
+		}
+	}
+	for key := range named {
+		if !restored[key] && key != r.keys[lockedKey] { // a lock does not prolong a run
+			r.t.Errorf("%s was neither restored nor reported", key)
 		}
 	}
 }

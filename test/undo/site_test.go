@@ -73,9 +73,11 @@ func (s *site) token(prefix string) api.ACLToken {
 }
 
 // try runs a command line without quotes as an operator, and returns all its output.
-func (s *site) try(line string) (string, error) {
+func (s *site) try(line string) (string, error) { return s.tryAs(s.tokenFile, line) }
+
+func (s *site) tryAs(tokenFile, line string) (string, error) {
 	var out strings.Builder
-	args := append(strings.Fields(line)[1:], "-http-addr", s.address, "-token-file", s.tokenFile)
+	args := append(strings.Fields(line)[1:], "-http-addr", s.address, "-token-file", tokenFile)
 	env := command.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &out, Getenv: func(string) string { return "" }}
 	if code := command.NewSet(data.Commands(), operator.Commands()).Run(s.t.Context(), args, env); code != 0 {
 		return "", fmt.Errorf("%s: %s", line, out.String())
@@ -94,16 +96,16 @@ func (s *site) eventually(line string) (out string) {
 
 var undoHint = regexp.MustCompile(`To undo .*: (holdfast .*)`)
 
-// advice returns the undo that a command prints.
+// advice returns the last undo that a command prints.
 func (s *site) advice(line string) (undo string) {
 	s.t.Helper()
 	cluster.Eventually(s.t, "the advice of "+line, func() error {
 		out := s.eventually(line)
-		match := undoHint.FindStringSubmatch(out)
-		if match == nil {
+		matches := undoHint.FindAllStringSubmatch(out, -1)
+		if matches == nil {
 			return errors.New(out)
 		}
-		undo = match[1]
+		undo = matches[len(matches)-1][1]
 		return nil
 	})
 	return undo
