@@ -19,6 +19,9 @@ var (
 	resetBootstrap = toRun(guide("security"), "acl-bootstrap-reset")
 	useOwnerToken  = toRun(guide("security"), "/v1/engine/token")
 	createManager  = toRun(guide("security"), "-policy-name global-management")
+	findLeak       = toRun(guide("security"), "LEAKED=")
+	traceLeak      = toRun(guide("security"), "events -accessor-id")
+	revokeLeak     = toRun(guide("security"), "delete -accessor-id $LEAKED")
 	issueManually  = toRun(guide("tls"), "cert create-ca")
 	issueByConsul  = toRun(guide("own-ca"), "consul tls ca create")
 )
@@ -80,6 +83,33 @@ func TestSecurity(t *testing.T) {
 	c.engine("a", "stop")
 	c.engine("c", "stop")
 	capture(t, server.follow(useOwnerToken), c.address("c"))
+}
+
+func TestLeakedToken(t *testing.T) {
+	t.Parallel()
+	ops := newCluster(t, threeServers).secure()
+	ops.run(`holdfast acl policy create -name ci -rules 'key_prefix "" { policy = "write" } acl = "write"'`)
+	ops.write("leaked.token", capture(t, ops.run("holdfast acl token create -policy-name ci"), secretID))
+	ops.run("for n in 1 2 3; do holdfast kv put -token-file app.token app/$n right; done")
+
+	ops.run("holdfast kv put -token-file leaked.token app/1 wrong")
+	ops.run("holdfast kv delete -token-file leaked.token app/2")
+	ops.run("sleep 6") // the pause that ends a run
+	ops.run("holdfast kv put -token-file leaked.token other/planted wrong")
+	ops.run("holdfast kv put -token-file app.token app/3 newer")
+	ops.run("holdfast acl policy delete -token-file leaked.token -name app -auto-approve")
+
+	ops.follow(findLeak)
+	capture(t, ops.follow(traceLeak), `the policy "app" was deleted`)
+	ops.answer = "yes"
+	ops.follow(revokeLeak)
+	ops.answer = ""
+	ops.until("! holdfast kv get -token-file leaked.token app/1")
+	found := ops.follow(traceLeak)
+	ops.run(capture(t, found, `holdfast acl policy restore .*`))
+	ops.run(capture(t, found, `(holdfast kv undo .*)\s*\z`) + " -auto-approve")
+	ops.expect("holdfast kv get -recurse ''", "app/1:right\napp/2:right\napp/3:newer")
+	ops.until("holdfast kv get -token-file app.token app/1")
 }
 
 func TestCertificates(t *testing.T) {
