@@ -76,6 +76,42 @@ func TestKVUndoObeysPermissionsAndQuotas(t *testing.T) {
 	})
 }
 
+// A token that may write one folder learns neither the names nor the number of a run's other keys.
+func TestRunsRevealNoForbiddenKeys(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
+			gossiping(cfg)
+			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+		}})
+		c.awaitKVHistory()
+		web := c.client("web", "a")
+		c.createAppToken(c.Node("a"), `key_prefix "team/app/" { policy = "write" }
+			operator = "read"`)
+		c.awaitResponse(web, "/v1/acl/token/self?token="+appToken, "app")
+		for _, key := range []string{"team/hidden/1", "team/app/1", "team/hidden/2", "team/app/2", "team/hidden/3"} {
+			c.expectResponse(web, "PUT /v1/kv/"+key+asRoot, "v", http.StatusOK, "")
+		}
+		later, err := c.Node("a").Apply(t.Context(), "default", kv.Command{Op: kv.OpPut, Key: "later"})
+		if err != nil {
+			t.Fatal(err)
+		}
+		undo := fmt.Sprint("GET /v1/kv-undo/?change=", later.Index-2, "&token=")
+		for _, request := range []string{"GET /v1/kv-history/team/app/2?runs=5&token=", undo} {
+			c.expectResponse(web, request+"root", "", http.StatusOK, `"Summary":"5 creations under \"team/\" in 5 requests"`)
+			c.expectResponse(web, request+appToken, "", http.StatusOK, `"Summary":"2 creations under \"team/app/\" in 2 requests"`)
+			c.expectResponse(web, request+appToken, "", http.StatusOK, `"Key":"team/app/","Recurse":true`)
+		}
+		c.expectResponse(web, "GET /v1/kv-history/team/?recurse&runs=5&token="+appToken, "", http.StatusForbidden, "")
+		c.expectResponse(web, "GET /v1/kv-history/team/app/2?runs=0&token=root", "", http.StatusBadRequest, "?runs")
+		for token, want := range map[string]int{"root": 1, appToken: 0} {
+			if events := c.timeline(web, "&kind=write&token="+token).Events; len(events) != want {
+				t.Errorf("%s sees %+v", token, events)
+			}
+		}
+	})
+}
+
 func TestKVRestoreRefusesTimesUnderClockSkew(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
