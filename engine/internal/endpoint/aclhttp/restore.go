@@ -5,6 +5,7 @@ package aclhttp
 
 import (
 	"net/http"
+	"slices"
 
 	"github.com/google/uuid"
 
@@ -28,14 +29,15 @@ func isID(text string) bool {
 // asUpdate returns the operations that write a policy or a role. revives means that it returns under the ID of a deleted one.
 //
 // The state machine assumes that no token links to a new object, so only an update wakes the queries whose results depend on
-// permissions. A revived object is therefore written twice.
+// permissions. A revived object is therefore written twice, first with a space after its JSON, so that the rows differ.
 func asUpdate(op kv.TxnOp, revives bool) []kv.TxnOp {
 	if !revives {
 		return []kv.TxnOp{op}
 	}
-	again := op
+	first, again := op, op
+	first.Value = append(slices.Clone(op.Value), ' ')
 	again.Verb, again.Index = kv.VerbSetACL, 0
-	return []kv.TxnOp{op, again}
+	return []kv.TxnOp{first, again}
 }
 
 // policyOrDeleted is policyOf for a role that is restored before its policies are.

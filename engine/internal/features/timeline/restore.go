@@ -4,6 +4,7 @@
 package timeline
 
 import (
+	"bytes"
 	"encoding/json"
 	"slices"
 
@@ -32,7 +33,8 @@ func restoreCommand(prefix string, row []byte) string {
 
 func commandFor[T aclrestore.Object](row []byte) string {
 	var object T
-	if json.Unmarshal(row, &object) != nil { // a new object has no former row
+	provisional := bytes.HasSuffix(row, []byte(" "))        // the first of the two writes that revive an object
+	if provisional || json.Unmarshal(row, &object) != nil { // a new object has no former row
 		return ""
 	}
 	return aclrestore.Command(object)
