@@ -51,9 +51,9 @@
       Undo: (r) => !canUndo ? "–" : [r.Undo ? undoLink("Undo this run", r.Undo) : "All its keys have changed since.",
         note(r.Selected?.Undo && undoLink(`Undo only ${r.Selected.Summary}`, r.Selected.Undo))],
     });
-    const runs = ({ Runs = [], MoreRuns, CanUndo }) => Runs.length > 0 && h("section", null, h("h2", null, "Runs"),
+    const runs = ({ Runs = [], MoreRuns, CanUndo }) => Runs.length > 0 && [section("Runs",
       h("p", { class: "hint" }, "A run is the changes that one token has made without a pause of 5 seconds.", MoreRuns && " holdfast kv history -runs lists older ones."),
-      table(runColumns(CanUndo), Runs), h("h2", null, "Changes"));
+      table(runColumns(CanUndo), Runs)), section("Changes")];
     const undo = (r) => link(`Undo change ${r.Index}`, "undo", { change: r.Index, partition: scope.partition });
     const rewind = (r) => link("Restore to before this", "restore", { ...target(r), at: r.UndoAt });
     const latest = (d) => h("p", null, undoLink("Undo the latest deletion", d), ` (change ${d.Change})`);
