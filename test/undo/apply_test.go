@@ -25,9 +25,10 @@ provider "holdfast" {
   api = { endpoints = { a = "http://%s" }, token = trimspace(file(%q)) }
 }
 resource "holdfast_kv_prefix" "config" {
+  count     = 4
   partition = %q
-  prefix    = %q
-  values    = jsondecode(file(%q))
+  prefix    = "%s${count.index}/"
+  values    = { for name, value in jsondecode(file(%q)) : substr(name, 2, -1) => value if substr(name, 0, 1) == tostring(count.index) }
 }`
 
 // TestPrintedUndoOfAnApply is TestPrintedUndo for an apply of the provider with the values of another environment.
@@ -44,17 +45,17 @@ func TestPrintedUndoOfAnApply(t *testing.T) {
 				t.Fatalf("the apply has failed:\n%s", out[max(len(out)-3000, 0):])
 			}
 		}
-		right, wrong := map[string]string{}, map[string]string{"created": "wrong"}
+		right, wrong := map[string]string{}, map[string]string{"0/created": "wrong"}
 		r.mu.Lock()
 		for i := range manyKeys {
-			name := fmt.Sprint(i)
+			name := fmt.Sprint(i%4, "/", i)
 			right[name], r.want[prefix+name] = name, name
 			if r.rand.IntN(4) > 0 {
 				wrong[name] = "wrong"
 			}
 		}
 		r.mu.Unlock()
-		r.keys = append(r.keys, prefix+"0")
+		r.keys = append(r.keys, prefix+"0/0")
 		apply(r.tokenFile, right)
 		apply(r.culpritFile, wrong)
 	}})
