@@ -63,17 +63,21 @@ func (s *site) bootstrap() bool {
 	return true
 }
 
+// readFindings records the findings once they cover the cell's weaknesses, because some follow the first election.
 func (s *site) readFindings() {
-	s.check(s.retry(func() error {
+	var err error
+	wait.Until(pollInterval, patience, func() bool {
 		var status struct {
 			Health struct{ Findings []health.Finding }
 		}
-		err := s.manage("GET /_status/cluster", "", &status)
+		err = s.manage("GET /_status/cluster", "", &status)
+		s.record.Findings = nil
 		for _, f := range status.Health.Findings {
 			s.record.Findings = append(s.record.Findings, fmt.Sprintf("%s: %s", f.Kind, f.Problem()))
 		}
-		return err
-	}))
+		return err == nil && len(s.cell.Unreported(s.record.Findings)) == 0
+	})
+	s.check(err)
 }
 
 // underWay matches the log of a node that runs, or that has asked for a certificate in vain.

@@ -58,6 +58,11 @@ var weaknesses = []weakness{
 		finding: regexp.MustCompile(`^weak_security: .*need no certificate`),
 	},
 	{
+		what:    "enrollment that needs no credential",
+		in:      func(c Cell) bool { return c.Has(AutoEncrypt) && c.Has(NoGossipKey) && !c.Has(ACLDeny) },
+		finding: regexp.MustCompile(`^weak_security: .*can obtain the certificate`),
+	},
+	{
 		what:    "certificates for anyone",
 		in:      func(c Cell) bool { return c.Has(AutoEncrypt) && c.Has(NoGossipKey) && !c.Has(ACLDeny) },
 		finding: regexp.MustCompile(`^weak_security: .*can obtain the certificate`),
