@@ -93,7 +93,7 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 			},
 			"values": schema.MapAttribute{
 				ElementType: types.StringType, Required: true, Validators: []validator.Map{mapvalidator.NoNullValues()},
-				MarkdownDescription: "The values as text, by key without the prefix: up to 10,000 keys, 256 KiB each and 16 MiB together. They are stored in state as plain text.",
+				MarkdownDescription: "The values as text, by key without the prefix: up to 1,000 keys, 256 KiB each and 16 MiB together. They are stored in state as plain text.",
 			},
 		},
 	}
