@@ -62,11 +62,6 @@ var weaknesses = []weakness{
 		in:      func(c Cell) bool { return c.Has(AutoEncrypt) && c.Has(NoGossipKey) && !c.Has(ACLDeny) },
 		finding: regexp.MustCompile(`^weak_security: .*can obtain the certificate`),
 	},
-	{
-		what:    "certificates for anyone",
-		in:      func(c Cell) bool { return c.Has(AutoEncrypt) && c.Has(NoGossipKey) && !c.Has(ACLDeny) },
-		finding: regexp.MustCompile(`^weak_security: .*can obtain the certificate`),
-	},
 }
 
 // Unreported returns the weaknesses of a cell that none of the findings describes.
