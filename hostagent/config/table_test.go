@@ -26,10 +26,11 @@ func TestRowsAreConsistent(t *testing.T) {
 		inDefinition := table.row(blockOf(r.name)).definitions != nil
 		hasMeaning := r.typ != nil || r.obeyed || r.block || r.guard == restricts || r.guard == harmless ||
 			r.check != nil || r.unsupported != "" || inDefinition
+		joined := r.merge == appends && r.kind() == reflect.String && isSecurityKey(r.name) // see setText
 		for mistake, made := range map[string]bool{
 			"has no field and no meaning":             !hasMeaning,
 			"is obeyed and has no effect":             r.obeyed && r.ignored+r.unsupported != "",
-			"has a merge rule, but is not a list":     r.merge != 0 && r.kind() != reflect.Slice,
+			"has a merge rule, but is not a list":     r.merge != 0 && r.kind() != reflect.Slice && !joined,
 			"is checked per listener without a check": r.perListener && r.check == nil,
 			"is in a block, and cannot be renamed":    len(r.former) > 0 && !isSecurityKey(r.name) && strings.Contains(r.name, "."),
 			"needs an unknown key":                    slices.ContainsFunc(r.needs, func(key string) bool { return table.row(key) == noRow }),

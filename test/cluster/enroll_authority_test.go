@@ -210,8 +210,8 @@ func TestAuthorityEnrollsWithCredentials(t *testing.T) {
 	})
 }
 
-// As in Consul, the certificate is good for HTTPS in both directions. Without enroll.Follow, the node with a configured certificate
-// never trusts the others.
+// As in Consul, the certificate is good for HTTPS in both directions. A node with a configured certificate learns the
+// authorities too.
 func TestAuthorityCertificateIsUsable(t *testing.T) {
 	t.Parallel()
 	withOfflineCA(t, someGossipKey, false, func(t *testing.T, o *offlineCA) {
@@ -262,8 +262,7 @@ func (o *offlineCA) forge(template, parent *x509.Certificate, signer *ecdsa.Priv
 	return tls.Certificate{Certificate: [][]byte{der, parent.Raw}, PrivateKey: key, Leaf: leaf}
 }
 
-// No certificate that the key of an authority signs is a server's. The name constraint does not cover the URI, so the test fails if
-// pki.Scope.Identify does not look at the issuer first.
+// No certificate that the key of an authority signs is a server's.
 func TestAuthorityCannotCreateServers(t *testing.T) {
 	t.Parallel()
 	withOfflineCA(t, someGossipKey, false, func(t *testing.T, o *offlineCA) {
@@ -340,7 +339,7 @@ func TestAuthorityRotation(t *testing.T) {
 		open := credential{c: o.Cluster, name: "web", pair: &second}.open(kindAPI, "web")
 		dropped := o.rotate(true)
 		o.check(open.SetDeadline(time.Now().Add(time.Second)))
-		if _, err := open.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) { // fails without CloseRevoked
+		if _, err := open.Read(make([]byte, 1)); err == nil || errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("a connection of a dropped authority stays open: %v", err)
 		}
 		for _, name := range o.Names() {
@@ -425,7 +424,7 @@ func TestAuthorityAfterRestore(t *testing.T) {
 	})
 }
 
-// The test fails if the key is replicated, or if a handler serves KeyFile.
+// No response, snapshot or other file of a store has the key of an authority.
 func TestAuthorityKeyIsOnlyInItsFile(t *testing.T) {
 	t.Parallel()
 	withOfflineCA(t, someGossipKey, false, func(t *testing.T, o *offlineCA) {
