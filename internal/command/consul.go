@@ -109,11 +109,6 @@ func (c *consulToken) header(env *Env) (http.Header, error) {
 		}
 		return http.Header{"X-Consul-Token": {token}}, nil
 	}
-	if v := env.Getenv("CONSUL_HTTP_SSL_VERIFY"); v != "" {
-		if verify, err := strconv.ParseBool(v); err != nil || !verify {
-			return nil, Usage("CONSUL_HTTP_SSL_VERIFY=%s: certificates are always verified: set CONSUL_CACERT to the cluster's ca.crt", v)
-		}
-	}
 	if env.Getenv("CONSUL_CAPATH") != "" {
 		return nil, Usage("CONSUL_CAPATH is not supported: set CONSUL_CACERT to the cluster's ca.crt")
 	}

@@ -38,6 +38,7 @@ type Target struct {
 
 	datacenter string
 	ownerToken string // see DefaultToOwnerToken
+	warned     bool   // that certificates are not verified
 }
 
 // NewTarget returns a target whose flags are defined.
@@ -63,6 +64,9 @@ func (t *Target) DefinePartition(flags *flag.FlagSet) {
 // Addrs returns the addresses in the order of the flags.
 func (t *Target) Addrs() []string {
 	list, _ := t.addrs()
+	if theirs := t.consulAddress(); theirs != "" && t.lacksHTTPS(list[0]) {
+		return []string{theirs}
+	}
 	return list
 }
 
@@ -117,6 +121,13 @@ func (t *Target) Config() (api.Config, error) {
 	secure, err := t.certs.config()
 	if err != nil {
 		return api.Config{}, err
+	}
+	unverified, err := t.skipsVerification()
+	if err != nil {
+		return api.Config{}, err
+	}
+	if unverified {
+		secure = t.withoutVerification(secure)
 	}
 	header, err := t.consul.header(t.Env)
 	if t.ownerToken != "" {
