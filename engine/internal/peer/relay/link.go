@@ -196,6 +196,9 @@ func (r *Relay) Recheck() {
 		if l.watcher != nil {
 			l.watcher.wake()
 		}
+		if l.dialing != nil { // it may have sent its first request already
+			l.dialing.wake()
+		}
 	}
 }
 
