@@ -308,7 +308,7 @@ func TestSetupRestrictsBootstrap(t *testing.T) {
 			t.Parallel()
 			virtual.Test(t, func(t *testing.T) {
 				ctx := t.Context()
-				c := awaitingSetup(t, Options{}, "")
+				c := awaitingSetup(t, Options{Configure: func(cfg *node.Config) { cfg.Restrictions.ACL.RecoveryToken = "recovery" }}, "")
 				owner := c.apiClientWithToken(ownerToken, "a")
 				tc.settings["acl.enabled"] = new("true")
 				if err := owner.CompleteSetup(ctx, tc.settings); err != nil {
@@ -343,8 +343,9 @@ func TestSetupRestrictsBootstrap(t *testing.T) {
 						t.Fatal(err)
 					}
 					c.expectResponse(c.Node("b"), "PUT /v1/acl/bootstrap", "", http.StatusForbidden, "after a reset requires")
+					c.expectResponse(c.Node("b"), "PUT /v1/agent/token/agent_recovery?token="+ownerToken, `{"Token": "chosen"}`, http.StatusOK, "")
+					c.expectResponse(c.Node("b"), "PUT /v1/acl/bootstrap?token=chosen", "", http.StatusForbidden, "after a reset requires")
 					c.expectResponse(c.Node("b"), "PUT /v1/acl/bootstrap?token="+token, "", http.StatusOK, "SecretID")
-					c.expectResponse(c.Node("b"), "PUT /v1/agent/token/agent_recovery?token="+ownerToken, `{"Token": "recovery"}`, http.StatusOK, "")
 				}
 			})
 		})

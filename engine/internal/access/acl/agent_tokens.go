@@ -188,6 +188,18 @@ func (c *Config) configured() tokenSet {
 	}
 }
 
+// IsConfiguredRecovery reports whether a secret is the recovery token of the most recently loaded configuration. One that was
+// set through the API does not count. It may wait for SetToken.
+func IsConfiguredRecovery(c *Config, secret string) bool {
+	t := c.tokens
+	if t == nil {
+		return sameSecret(c.RecoveryToken, secret)
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return sameSecret(t.mu.configured[TokenRecovery], secret)
+}
+
 func (c *Config) current() tokenSet {
 	if c.tokens != nil {
 		return *c.tokens.current.Load()

@@ -21,7 +21,7 @@ var errBootstrapRestricted = fmt.Errorf("%w: ACL bootstrap requires a server's o
 	"run holdfast acl bootstrap as root on a server, or add a holdfast_acl_token with the policy global-management", acl.ErrDenied, kv.SettingRestrictBootstrap)
 
 var errResetRestricted = fmt.Errorf("%w: ACL bootstrap after a reset requires this server's owner token or its agent recovery token, because %s is true: "+
-	"run holdfast acl bootstrap as root on this server, or send its acl.tokens.agent_recovery", acl.ErrDenied, kv.SettingRestrictBootstrap)
+	"run holdfast acl bootstrap as root on this server, or send the acl.tokens.agent_recovery of its configuration", acl.ErrDenied, kv.SettingRestrictBootstrap)
 
 // Bootstrap creates the first management token, if the cluster's settings allow the client to do so.
 func (e *Endpoints) Bootstrap(w http.ResponseWriter, r *http.Request, p *request.Params) error {
@@ -102,9 +102,9 @@ func restrictsBootstrap(c kv.Catalog) bool {
 }
 
 // administersNode reports whether a secret is one that only this machine's administrator can have. A server without a host agent
-// has no owner token, so its recovery token counts too.
+// has no owner token, so the recovery token in its configuration counts too. One from the API proves only agent:write.
 func (e *Endpoints) administersNode(secret string) bool {
-	return e.guard.Setup.IsOwner(secret) || e.guard.Restrictions.ACL.Recovery("", secret) != nil
+	return e.guard.Setup.IsOwner(secret) || acl.IsConfiguredRecovery(&e.guard.Restrictions.ACL, secret)
 }
 
 // closeBootstrap returns the operation that writes the bootstrap record, if that is missing and managed reports true.
