@@ -138,6 +138,7 @@ func (l *Logs) build(c *Config) routes {
 		s.key, s.limit, s.stalled = f.path(), l.opts.MaxSync, l.stalled
 		if f.consul != nil { // log_file never stops a node: earlier releases ignored it, and it may be a pipe with a slow reader
 			s.optional = &api.Problem{
+				Kind: string(health.Other),
 				What: "log_file " + s.key + " cannot be written",
 				Next: "Set log_file to a path that the engine's user can write to, or free up space there",
 			}
@@ -147,7 +148,11 @@ func (l *Logs) build(c *Config) routes {
 	for _, s := range c.Syslog {
 		added := add(s.Sink, newSyslogOutput(s), serverAttempts)
 		if s.program != "" {
-			added.optional = &api.Problem{What: "syslog at " + s.Address + " cannot be reached", Next: "Start the syslog daemon, or remove enable_syslog"}
+			added.optional = &api.Problem{
+				Kind: string(health.KeyIgnored), // advisory, because earlier releases ignored the key
+				What: "syslog at " + s.Address + " cannot be reached",
+				Next: "Start the syslog daemon, or remove enable_syslog",
+			}
 		}
 	}
 	for _, h := range c.HTTP {
@@ -272,7 +277,7 @@ func (l *Logs) Problems() (found []api.Problem) {
 	for _, s := range l.routes().all {
 		if err := s.failure.Load(); err != nil && s.optional != nil {
 			found = append(found, api.Problem{
-				Kind: string(health.Other), What: s.optional.What, Why: (*err).Error(),
+				Kind: s.optional.Kind, What: s.optional.What, Why: (*err).Error(),
 				Next: s.optional.Next + ". The node keeps serving, and retries with its next log line",
 			})
 		}

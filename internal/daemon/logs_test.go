@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
@@ -80,6 +81,9 @@ func TestSyslog(t *testing.T) {
 	sinks.Logger().Info("lost")
 	if !wait.Until(time.Millisecond, time.Minute, func() bool { return len(sinks.Problems()) == 1 }) {
 		t.Fatal("a missing syslog daemon is not reported")
+	}
+	if kind := health.KindOf(sinks.Problems()[0].Kind); !kind.Advisory() {
+		t.Errorf("the kind %s degrades the status", kind)
 	}
 
 	daemon, err := net.ListenPacket("unixgram", socket)
