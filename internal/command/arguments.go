@@ -111,13 +111,17 @@ func unknownCommandMessage(program, name, above string, all Set) string {
 	if strings.HasPrefix(name, "-") {
 		return fmt.Sprintf("Error: `%s %s` has no option %s: options must follow the subcommand\n", program, above, name)
 	}
-	text := fmt.Sprintf("Error: unknown command `%s`", strings.TrimSpace(program+" "+above)+" "+name)
+	prefix := strings.TrimSpace(program+" "+above) + " "
+	if prefix == "consul " { // the entry script of Consul's image takes "consul WORD" in this output as proof that the command exists
+		prefix = ""
+	}
+	text := fmt.Sprintf("Error: unknown command `%s%s`", prefix, name)
 	var words []string
 	for _, n := range subcommands(above, all) {
 		words = append(words, lastWord(n))
 	}
 	if meant := nearest.Of(name, words); meant != "" {
-		text += fmt.Sprintf(": did you mean `%s %s`?", strings.TrimSpace(program+" "+above), meant)
+		text += fmt.Sprintf(": did you mean `%s%s`?", prefix, meant)
 	}
 	return text + "\n"
 }
