@@ -25,6 +25,12 @@ import (
 // gossipPortFile is an empty file in the data directory of a client node that listens on ports.serf_lan.
 const gossipPortFile = "use-serf-lan"
 
+// newNodeFile is an empty file in the data directory of a client node that no earlier release has run. Unlike gossipPortFile,
+// operators never create it.
+const newNodeFile = "consul-defaults"
+
+var firstStartFiles = []string{gossipPortFile, newNodeFile}
+
 // hasRunAsClient reports whether Holdfast has used a directory. It ignores other files, because Consul may have left them.
 func hasRunAsClient(dir string) bool {
 	own := []string{spellingFile, nameFile, "members.json", "acl-mode.json"}
@@ -45,14 +51,22 @@ func mayUseGossipPort(c *config.Config) bool {
 // clientPort chooses the port at which a client node accepts other nodes.
 type clientPort struct {
 	// once keeps a reload from reading the data disk, which may hang.
-	once   sync.Once
-	gossip bool
+	once          sync.Once
+	gossip, fresh bool
+}
+
+func (p *clientPort) read(dir string) {
+	p.once.Do(func() {
+		unused := !hasRunAsClient(dir)
+		p.gossip = unused || hasFile(dir, gossipPortFile)
+		p.fresh = unused || hasFile(dir, newNodeFile)
+	})
 }
 
 // isNew reports whether the node with this directory has never run under an earlier release.
 func (p *clientPort) isNew(dir string) bool {
-	p.once.Do(func() { p.gossip = hasFile(dir, gossipPortFile) || !hasRunAsClient(dir) })
-	return p.gossip
+	p.read(dir)
+	return p.fresh
 }
 
 // choose moves a new client node to ports.serf_lan, unless that is disabled.
@@ -60,7 +74,8 @@ func (p *clientPort) choose(c *config.Config) {
 	if !mayUseGossipPort(c) {
 		return
 	}
-	if !p.isNew(c.Client.Dir) || c.Listeners.Gossip == "" {
+	p.read(c.Client.Dir)
+	if !p.gossip || c.Listeners.Gossip == "" {
 		return
 	}
 	host, _, _ := net.SplitHostPort(c.Client.Advertise) // validated
@@ -69,17 +84,19 @@ func (p *clientPort) choose(c *config.Config) {
 	c.Ignored["ports.server"] = "this client node listens only on ports.serf_lan, unless that is -1"
 }
 
-// recordClientPort creates gossipPortFile in a new directory. It must return before the node writes anything else there.
+// recordClientPort creates firstStartFiles in a new directory. It must return before the node writes anything else there.
 func recordClientPort(c *config.Config, log hclog.Logger) {
-	if !mayUseGossipPort(c) || hasFile(c.Client.Dir, gossipPortFile) || hasRunAsClient(c.Client.Dir) {
+	if !mayUseGossipPort(c) || hasRunAsClient(c.Client.Dir) {
 		return
 	}
-	file := filepath.Join(c.Client.Dir, gossipPortFile)
-	err := vfs.OS{}.MkdirAll(c.Client.Dir)
-	if err == nil {
-		err = vfs.WriteFileAtomic(vfs.OS{}, file, nil)
-	}
-	if err != nil {
-		log.Warn("could not record the node's port: create this empty file, or the next start may use ports.server", "file", file, "error", err)
+	for _, name := range firstStartFiles {
+		file := filepath.Join(c.Client.Dir, name)
+		err := vfs.OS{}.MkdirAll(c.Client.Dir)
+		if err == nil {
+			err = vfs.WriteFileAtomic(vfs.OS{}, file, nil)
+		}
+		if err != nil {
+			log.Warn("could not record that the node is new: create this empty file, or the next start may use the port and checks of 0.5.0", "file", file, "error", err)
+		}
 	}
 }

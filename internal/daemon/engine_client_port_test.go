@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -56,6 +57,9 @@ func TestClientNodeKeepsItsPort(t *testing.T) {
 			c := loadConsulClient(t, dir, tc.ports)
 			if c.Client.Advertise != "127.0.0.1:"+tc.want {
 				t.Errorf("%s: the %s start advertises %s, want port %s", tc.name, start, c.Client.Advertise, tc.want)
+			}
+			if upgraded := (&loader{}).upgraded(&config.File{Server: new(false), DataDir: dir}); upgraded != strings.HasPrefix(tc.name, "upgraded") {
+				t.Errorf("%s: at the %s start, it keeps the former checks: %t", tc.name, start, upgraded)
 			}
 			recordClientPort(c, hclog.NewNullLogger())
 			if tc.files == nil && start == "first" && mayBeUpgraded(c) {

@@ -38,7 +38,7 @@ func mayBeUpgraded(c *config.Config) bool {
 	}
 	entries, _ := os.ReadDir(used) // an engine that cannot read it does not start either way
 	isLog := logEntries(c, used)
-	hasRun := slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !isLog(e.Name()) && e.Name() != gossipPortFile })
+	hasRun := slices.ContainsFunc(entries, func(e os.DirEntry) bool { return !isLog(e.Name()) && !slices.Contains(firstStartFiles, e.Name()) })
 	_, err := os.Stat(filepath.Join(dir, spellingFile))
 	return hasRun && err != nil
 }

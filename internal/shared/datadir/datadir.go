@@ -6,17 +6,20 @@
 package datadir
 
 import (
+	"errors"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 )
 
 // own has patterns for the names that an engine uses in its directory. A suffix such as .tmp may follow each.
 var own = []string{
 	"holdfast-store.json", "holdfast.lock", "raft", "side", "corrupt", "diverged.json", "services", "servers.json", "members.json", "timeline.jsonl",
 	"gossip-keyring-*", "key-proof.json", "authority.key", "acl-tokens.json", "acl-bootstrap-reset", "acl-mode.json", "known-cluster.json",
-	"node-name.json", "config-checked", "use-serf-lan",
+	"node-name.json", "config-checked", "use-serf-lan", "consul-defaults", "allow-repair", "second-cluster-*",
 }
 
 // roots are names that only the directory of a store has.
@@ -29,7 +32,7 @@ var roots = []string{
 }
 
 // IsUnrelated reports whether an entry of dir belongs to no store. It is false for a subdirectory that is a store, because the
-// configured path may be one level too high.
+// configured path may be one level too high, and for one that cannot be inspected.
 func IsUnrelated(dir, name string) bool {
 	matches := func(pattern string) bool {
 		matched, _ := filepath.Match(pattern, name) // the patterns are valid
@@ -37,7 +40,7 @@ func IsUnrelated(dir, name string) bool {
 	}
 	holds := func(root string) bool {
 		_, err := os.Lstat(filepath.Join(dir, name, root))
-		return err == nil
+		return !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR)
 	}
 	return !slices.ContainsFunc(own, matches) && !slices.Contains(roots, name) && !slices.ContainsFunc(roots, holds)
 }
