@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/hostaddr"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // Defaults select what an omitted key means.
@@ -59,24 +60,41 @@ func (f *File) consulDefaults(c *Config) (err error) {
 			return err
 		}
 	}
+	return f.defaultAddresses(c, privateAddress)
+}
+
+// privateAddress returns the address that a node advertises if it listens on all addresses.
+func privateAddress(bind string) (string, error) {
+	host, err := hostaddr.Read()
+	if err != nil {
+		return "", err
+	}
+	return host.Advertised(bind)
+}
+
+// defaultAddresses completes bind_addr and advertise_addr.
+func (f *File) defaultAddresses(c *Config, private func(bind string) (string, error)) (err error) {
+	const all = "0.0.0.0"
 	f.BindAddr, f.AdvertiseAddr = strings.Trim(f.BindAddr, "[]"), strings.Trim(f.AdvertiseAddr, "[]")
 	switch {
 	case f.BindAddr != "":
 	case loopback(f.AdvertiseAddr):
 		f.BindAddr = f.AdvertiseAddr
 	case f.needsNetwork():
-		f.BindAddr = "0.0.0.0"
+		f.BindAddr = all
+	case f.mayBeJoined():
+		if f.AdvertiseAddr, err = private(all); err != nil { // the node may never need another machine
+			c.Warnings = append(c.Warnings, "the server port listens on 127.0.0.1 only, because bind_addr is not set and "+err.Error())
+			return nil
+		}
+		f.BindAddr = all
 	default:
 		c.Warnings = append(c.Warnings, "bind_addr is not set and nodes on other machines are not configured: the server port listens on 127.0.0.1 only")
 	}
 	if !unspecified(f.BindAddr) || f.AdvertiseAddr != "" {
 		return nil
 	}
-	host, err := hostaddr.Read()
-	if err == nil {
-		f.AdvertiseAddr, err = host.Advertised(f.BindAddr)
-	}
-	if err != nil {
+	if f.AdvertiseAddr, err = private(f.BindAddr); err != nil {
 		return refuse("advertise_addr", "", "not set, and "+err.Error(),
 			"Set bind_addr or advertise_addr to the address at which other nodes reach this one.")
 	}
@@ -94,8 +112,12 @@ func (f *File) relaxForDevelopment(c *Config) {
 	}
 }
 
-// needsNetwork reports whether the node expects nodes on other machines. Consul binds all addresses by default. Doing
-// that in every case would expose a single node without certificates.
+// mayBeJoined reports whether a node that names no other one listens on all addresses, as in Consul. An upgrade opens no port.
+func (f *File) mayBeJoined() bool {
+	return len(f.RetryJoin) == 0 && !f.Upgraded && f.Profile().Admits(profile.PlainListener) && f.mayExpose()
+}
+
+// needsNetwork reports whether the configuration implies nodes on other machines.
 func (f *File) needsNetwork() bool {
 	if f.AdvertiseAddr != "" {
 		return true

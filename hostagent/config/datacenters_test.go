@@ -39,7 +39,7 @@ func TestWAN(t *testing.T) {
 		{`primary_datacenter = "dc2"` + denyByDefault, "", "primary_datacenter"},
 		{`acl_datacenter = "dc2"` + denyByDefault, "", "acl_datacenter"},
 	} {
-		s, c := loadServer(t, ConsulDefaults, tc.text)
+		s, c := loadServer(t, ConsulDefaults, `bind_addr = "127.0.0.1" `+tc.text)
 		port := ""
 		if c.WAN != nil {
 			port = fmt.Sprint(*c.WAN)

@@ -32,10 +32,10 @@ func TestExposure(t *testing.T) {
 	const bind = `bind_addr = "10.0.0.1" `
 	for _, role := range []string{`server = true bootstrap = true`, `server = false`} {
 		for _, tc := range []struct{ text, exposed, refused string }{
-			{text: ``},
+			{text: `bind_addr = "127.0.0.1"`},
 			{text: bind, exposed: "the server port at 10.0.0.1"},
 			{text: bind + denyByDefault, exposed: "the server port at 10.0.0.1"},
-			{text: `client_addr = "0.0.0.0"` + denyByDefault, exposed: "HTTP at 0.0.0.0, DNS at 0.0.0.0"},
+			{text: `bind_addr = "127.0.0.1" client_addr = "0.0.0.0"` + denyByDefault, exposed: "HTTP at 0.0.0.0, DNS at 0.0.0.0"},
 			{text: bind + `certs_dir = "/c" addresses { http = "0.0.0.0" }` + denyByDefault, exposed: "HTTP at 0.0.0.0"},
 			{text: bind + ownFiles + `client_addr = "0.0.0.0" acl { enabled = true default_policy = "allow" }`, exposed: "HTTP at 0.0.0.0, DNS at 0.0.0.0"},
 			{text: bind + `allow_plaintext = true` + denyByDefault},
@@ -156,6 +156,59 @@ func TestDefaultRouteMovesNoListener(t *testing.T) {
 		})
 		if err != nil || follows != tc.follows {
 			t.Errorf("%+v: got %t, %v", tc, follows, err)
+		}
+	}
+}
+
+func TestDefaultBindAddress(t *testing.T) {
+	for _, tc := range []struct {
+		text, private, want string
+		upgraded, strict    bool
+	}{
+		{private: "10.0.0.1", want: "0.0.0.0 10.0.0.1"},
+		{private: "10.0.0.1", text: denyByDefault, want: "0.0.0.0 10.0.0.1"},
+		{private: "10.0.0.1", text: `bind_addr = "127.0.0.1"`, want: "127.0.0.1"},
+		{private: "10.0.0.1", text: `retry_join = ["127.0.0.2"]`},
+		{private: "10.0.0.1", text: `allow_plaintext = false`},
+		{private: "10.0.0.1", upgraded: true},
+		{private: "10.0.0.1", strict: true},
+		{},
+	} {
+		f, c := acceptingFile(t, `server = true bootstrap = true`, tc.text), &Config{}
+		f.Upgraded, f.AcceptExposure = tc.upgraded, !tc.strict
+		err := f.defaultAddresses(c, func(string) (string, error) {
+			if tc.private == "" {
+				return "", errors.New("there are several")
+			}
+			return tc.private, nil
+		})
+		got := strings.TrimSpace(f.BindAddr + " " + f.AdvertiseAddr)
+		if err != nil || got != tc.want || (got == "") != (len(c.Warnings) == 1) {
+			t.Errorf("%+v: the addresses are %q, with the warnings %q and the error %v", tc, got, c.Warnings, err)
+		}
+	}
+}
+
+func TestScriptChecksBehindAnOpenServerPort(t *testing.T) {
+	const (
+		scripts = ` enable_script_checks = true `
+		key     = ` encrypt = "pUqJrVyVRj5jsiYEkM/tFQ==" `
+	)
+	for text, want := range map[string]bool{
+		scripts:                            true,
+		scripts + `allow_plaintext = true`: true,
+		scripts + key + `encrypt_verify_incoming = false`: true,
+		scripts + key:                       false,
+		scripts + ownFiles:                  false,
+		scripts + `bind_addr = "127.0.0.1"`: false,
+		`enable_local_script_checks = true`: false,
+	} {
+		c, err := acceptingFile(t, `bind_addr = "10.0.0.1"`+denyByDefault, text).Config()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if slices.Contains(flawsOf(c), profile.OpenScripts) != want {
+			t.Errorf("%s: the weaknesses are %v", text, c.Review.Admitted)
 		}
 	}
 }

@@ -32,6 +32,11 @@ func (f *File) disables(key string) bool {
 	return err == nil && !on
 }
 
+// requiresGossipKey reports whether a peer may have to prove the gossip key.
+func (f *File) requiresGossipKey() bool {
+	return f.Encrypt != "" && !f.disables("encrypt_verify_incoming")
+}
+
 // gossip reads the keys. Invalid durations are ignored with a warning, because releases without gossip accepted them.
 func (f *File) gossip(c *Config) {
 	g := &c.Gossip

@@ -120,6 +120,13 @@ func (f *File) acl(c *Config) {
 	if c.TLS == nil && !loopback(c.BindAddress) && !f.Profile().Admits(profile.PlainListener) {
 		c.unenforced("acl", "the server port trusts every caller, because it has no TLS", addCertificates+"; or set bind_addr to a loopback address")
 	}
+	if c.TLS == nil && !loopback(c.BindAddress) && !f.requiresGossipKey() && f.EnableScriptChecks {
+		c.admit(profile.Weakness{ // the other profile has just refused the port
+			Flaw: profile.OpenScripts, What: "anyone who reaches the server port can run commands on this machine",
+			Why:  "enable_script_checks relies on ACLs, and that port bypasses them because it requires neither TLS nor a gossip key",
+			Next: "Use enable_local_script_checks instead, or give all nodes certificates or encrypt",
+		})
+	}
 	c.Access.ACLs, c.Access.Deny, c.Access.DenyWhenDown, c.Access.Tokens = true, a.DefaultPolicy == "deny", a.DownPolicy == "deny", a.Tokens
 	c.Access.Tokens.Agent, c.Access.Tokens.Registration = f.OtherSecurityKeys["acl.tokens.agent"], f.OtherSecurityKeys["acl.tokens.config_file_service_registration"]
 	c.Access.PersistTokens, _ = strconv.ParseBool(f.OtherSecurityKeys["acl.enable_token_persistence"]) // false if it is omitted

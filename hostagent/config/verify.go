@@ -62,11 +62,16 @@ func (f *File) tlsRules() profile.TLSRules {
 		UnnamedServers: p.Admits(profile.UnnamedPeers) && !isTrue(check),
 		Anonymous:      p.Admits(profile.AnonymousPeers) && !f.verifiesCallers(),
 	}
-	rules := profile.TLSRules{Profile: p, Peers: asConsul, IfUnnamed: asConsul, GossipKey: asConsul.UnnamedClients && f.Encrypt != ""}
+	rules := profile.TLSRules{Profile: p, Peers: asConsul, IfUnnamed: asConsul, GossipKey: asConsul.UnnamedClients && f.requiresGossipKey()}
+	// Without both verify_ keys, Consul lets the holder of any certificate replicate, which is more than a client node can do.
+	rules.NamedClients = asConsul == profile.Peers{UnnamedClients: true} && !rules.GossipKey && f.denies() && !f.isClient()
 	switch {
 	case f.Upgraded:
 		rules.Peers = profile.Peers{}
-	case check == nil && !f.enrolls(): // an issued certificate says nothing about those of the servers
+	case check != nil:
+	case f.enrolls(): // an issued certificate says nothing about those of the servers
+		rules.LearnsServerCheck = asConsul.UnnamedServers
+	default:
 		rules.Peers.UnnamedServers = false
 	}
 	return rules

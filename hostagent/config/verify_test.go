@@ -93,3 +93,30 @@ func TestFilesOfTheServerPort(t *testing.T) {
 		}
 	}
 }
+
+func TestRulesThatDependOnOtherKeys(t *testing.T) {
+	const (
+		server  = ownFiles + `server = true bootstrap = true `
+		strict  = ` verify_incoming = true verify_server_hostname = true `
+		key     = ` encrypt = "pUqJrVyVRj5jsiYEkM/tFQ==" `
+		enrolls = `ca_file = "/ca" auto_encrypt { tls = true } `
+	)
+	for _, tc := range []struct {
+		text          string
+		named, learns bool
+	}{
+		{text: server + strict + denyByDefault, named: true},
+		{text: server + strict + denyByDefault + key},
+		{text: server + strict + denyByDefault + key + `encrypt_verify_incoming = false`, named: true},
+		{text: server + strict},
+		{text: server + denyByDefault + `verify_incoming = true`},
+		{text: server + denyByDefault + `verify_server_hostname = true`},
+		{text: ownFiles + strict + denyByDefault},
+		{text: enrolls, learns: true},
+		{text: enrolls + `verify_server_hostname = false`},
+	} {
+		if r := acceptingFile(t, tc.text).tlsRules(); r.NamedClients != tc.named || r.LearnsServerCheck != tc.learns {
+			t.Errorf("%s: %+v", tc.text, r)
+		}
+	}
+}

@@ -88,6 +88,9 @@ func (c *Certs) load() (*Bundle, error) {
 	if c.options.HTTPSOnly {
 		return scope.loadHTTPS(c.paths, c.options.now())
 	}
+	if running := c.Current(); running != nil { // other files must not admit more peers: a server refuses those that would need it
+		scope.Rules = scope.Rules.Within(running.scope.Rules.Peers)
+	}
 	b, err := scope.Load(c.paths, c.want, c.options.now())
 	if err != nil {
 		return nil, err
@@ -128,7 +131,7 @@ func (c *Certs) activate(b *Bundle) {
 func (c *Certs) Current() *Bundle { return c.current.Load() }
 
 // Reload reads the files again. If they are refused, the previous certificates remain active. Open connections are not
-// affected in either case.
+// affected in either case. A reload never adds to the kinds of peers that the node accepts.
 func (c *Certs) Reload() error {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -206,7 +206,9 @@ func (s Scope) external(in *inspection, p Paths, trust Trust, chain []*x509.Cert
 		s.Rules.Peers = s.Rules.IfUnnamed
 	}
 	b := &Bundle{Leaf: chain[0], CAs: trust.CAs, pool: trust.Pool(), scope: s, signer: chain[0]}
-	b.Self, b.ClientNode = s.identify(b.Leaf)
+	own := s
+	own.Rules.NamedClients = false // it restricts only other nodes
+	b.Self, b.ClientNode = own.identify(b.Leaf)
 	b.Self.Cluster, b.Self.Name = cmp.Or(trust.Cluster, want.Cluster), cmp.Or(b.Self.Name, want.Name)
 	switch {
 	case want.Role == Node && b.Self.Role != Node:

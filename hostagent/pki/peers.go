@@ -29,7 +29,11 @@ func (s Scope) identify(cert *x509.Certificate) (id Identity, clientNode bool) {
 	case id.Role != Node:
 		serves := peers.UnnamedServers || cert.VerifyHostname(s.name("server")) == nil // as in Consul, a wildcard matches
 		forCommands := slices.Contains(cert.DNSNames, s.name("cli"))
-		id, clientNode = Identity{Role: Node}, !serves || forCommands
+		clientNode = !serves || forCommands || !acceptsConnections(cert)
+		if clientNode && s.Rules.NamedClients {
+			return id, false // an API client
+		}
+		id = Identity{Role: Node}
 	case s.countNodes(cert) > 1: // several nodes share it
 		id.Name = ""
 	}
@@ -147,7 +151,7 @@ func (b *Bundle) peerWeaknesses(server bool) (all []profile.Weakness) {
 			Flaw: profile.AnonymousPeers, What: "client nodes need no certificate", Why: "verify_incoming is not true for the server port",
 			Next: "Give every node a certificate, and then set tls.internal_rpc.verify_incoming = true",
 		})
-	case rules.Peers.UnnamedClients && !rules.GossipKey:
+	case rules.Peers.UnnamedClients && !rules.GossipKey && !rules.NamedClients:
 		all = append(all, profile.Weakness{
 			Flaw: profile.UnnamedPeers, What: "any certificate of the CA may act as a client node", Why: "the cluster has no gossip key",
 			Next: "Set encrypt on all nodes",

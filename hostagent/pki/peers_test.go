@@ -139,3 +139,35 @@ func TestOneFileWithCertificateAndKey(t *testing.T) {
 		t.Errorf("reported as %+v", got)
 	}
 }
+
+func TestNamedClients(t *testing.T) {
+	root := testca.New(t, "root")
+	options := tolerant(profile.Peers{UnnamedClients: true})
+	options.Scope.Rules.NamedClients = true
+	open := func(name string) *Certs {
+		return must[*Certs](t)(Open(externalDir(t, root.Issue(name)).Node(), Identity{Cluster: ours, Role: Node}, options))
+	}
+	server := open("server.dc1.consul")
+	for name, want := range map[string]bool{"cli.dc1.consul": false, "app": false, "client.dc1.consul": true, "*.dc1.consul": true} {
+		if err := connects(t, open(name), server, ""); (err == nil) != want {
+			t.Errorf("%s at the server port: %v", name, err)
+		}
+	}
+}
+
+func TestReloadAdmitsNoMorePeers(t *testing.T) {
+	root := testca.New(t, "root")
+	for _, name := range []string{"server.dc1.consul", "client.dc1.consul"} {
+		options := tolerant(profile.Peers{UnnamedClients: true})
+		options.Scope.Rules.IfUnnamed = anyPeer
+		options.Server = name == "server.dc1.consul"
+		paths := externalDir(t, root.Issue(name)).Node()
+		running := must[*Certs](t)(Open(paths, Identity{ours, Node, "a"}, options))
+		unnamed := root.Issue("db1")
+		check(t, errors.Join(write(paths.Cert, unnamed.Chain), write(paths.Key, unnamed.Key)))
+		err := running.Reload()
+		if peers := running.Current().scope.Rules.Peers; (err != nil) != options.Server || peers != options.Scope.Rules.Peers {
+			t.Errorf("%s: the reload returns %v, and the node accepts %+v", name, err, peers)
+		}
+	}
+}

@@ -39,6 +39,9 @@ func (k *Keeper) exchange(ctx context.Context, address string, t trust, renew bo
 			return err
 		}
 	}
+	if err := k.learnServerCheck(conn.ConnectionState().PeerCertificates[0], cas); err != nil {
+		return err
+	}
 	if err := k.adoptAuthorities(conn); err != nil {
 		return err
 	}

@@ -4,6 +4,7 @@
 package enroll
 
 import (
+	"crypto/tls"
 	"errors"
 	"os"
 	"path/filepath"
@@ -13,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
 
@@ -73,6 +75,30 @@ func TestExternalCAIsRefused(t *testing.T) {
 		issuer.ExternalKey += ".missing"
 		if _, refused := errors.AsType[*enrollproto.Refusal](issuer.Check()); !refused {
 			t.Errorf("without a key: %v", issuer.Check())
+		}
+	})
+}
+
+func TestNodeLearnsWhetherServersHaveNames(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ca := testca.New(t, "root")
+		files := pki.Dir(filepath.Join(t.TempDir(), "app"))
+		ca.Issue("app").Write(string(files))
+		app := tls.ConnectionState{PeerCertificates: must(pki.ReadCerts(files.Node().Cert))}
+		lenient := profile.Peers{UnnamedClients: true, UnnamedServers: true}
+		for _, tc := range []struct {
+			server           string
+			learns, mayServe bool
+		}{{"server.dc1.consul", true, false}, {"*.dc1.consul", true, false}, {"db1", true, true}, {"server.dc1.consul", false, true}} {
+			s := &server{t: t}
+			o := s.useExternal(ca.Issue(tc.server), ca)
+			o.TLS.Scope.Rules = profile.TLSRules{Profile: profile.Consul, Peers: lenient, IfUnnamed: lenient, LearnsServerCheck: tc.learns}
+			for _, start := range []string{"first", "second"} {
+				if got := must(Start(t.Context(), o)).MayServe(app); got != tc.mayServe {
+					t.Errorf("%+v: after the %s start, an application may serve: %t", tc, start, got)
+				}
+				s.issuer.Store(nil)
+			}
 		}
 	})
 }

@@ -86,6 +86,7 @@ func Start(ctx context.Context, o Options) (*Keeper, error) {
 		return nil, err
 	}
 	k.known.list = readAuthorities(o.Dir)
+	k.recallServerCheck()
 	if k.renew = k.load(nil, nil) == nil; k.renew {
 		return k, nil
 	}

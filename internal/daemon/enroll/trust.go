@@ -44,13 +44,18 @@ func (t trust) verify(chain []*x509.Certificate, now time.Time) ([]*x509.Certifi
 		}
 		return nil, err
 	}
-	if id, clientNode, err := t.scope.Identify(leaf, roots.CAs); err != nil || id.Role != pki.Node || clientNode {
+	if !isServer(t.scope, leaf, roots.CAs) {
 		return nil, errors.New("it is not a server")
 	}
 	if len(t.stored) > 0 && len(offered) > 0 && pki.Succeeds(t.stored[0], offered[0]) {
 		return t.stored, nil // a rotation has not reached this server yet
 	}
 	return slices.DeleteFunc(slices.Clone(offered), t.retired), nil
+}
+
+func isServer(s pki.Scope, leaf *x509.Certificate, cas []*x509.Certificate) bool {
+	id, clientNode, err := s.Identify(leaf, cas)
+	return err == nil && id.Role == pki.Node && !clientNode
 }
 
 // due reports whether a node needs a new certificate. server is the certificate of the server that offered cas.

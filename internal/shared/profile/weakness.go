@@ -24,6 +24,7 @@ const (
 	UnnamedPeers
 	AnonymousPeers
 	OpenEnrollment
+	OpenScripts
 	flaws
 )
 
@@ -58,6 +59,10 @@ var Flaws = [flaws]FlawRow{
 	},
 	AnonymousPeers: {health.Weak, "A client node has no certificate, or a server admits such nodes", "Give them certificates, and set `verify_incoming`"},
 	OpenEnrollment: {health.Weak, "With `auto_encrypt.allow_tls`, anyone who reaches the server port can obtain a certificate", "Set `encrypt`, or deny by default"},
+	OpenScripts: {
+		health.Weak, "With `enable_script_checks` and neither TLS nor a gossip key, anyone who reaches the server port can run commands despite ACLs",
+		"Use `enable_local_script_checks`, or add certificates or `encrypt`",
+	},
 }
 
 // A Weakness is one occurrence of a flaw. Its texts contain no secret.
@@ -102,6 +107,15 @@ type Peers struct {
 	Anonymous bool
 }
 
+// Within returns the peers that both p and limit accept.
+func (p Peers) Within(limit Peers) Peers {
+	return Peers{
+		UnnamedClients: p.UnnamedClients && limit.UnnamedClients,
+		UnnamedServers: p.UnnamedServers && limit.UnnamedServers,
+		Anonymous:      p.Anonymous && limit.Anonymous,
+	}
+}
+
 // TLSRules are what a node tolerates in its own certificates and in those of other nodes. The zero value tolerates nothing.
 type TLSRules struct {
 	Profile Profile
@@ -109,4 +123,15 @@ type TLSRules struct {
 	Peers, IfUnnamed Peers
 	// GossipKey means that the node has one. The peers that only these rules admit must prove it.
 	GossipKey bool
+	// NamedClients keeps a certificate without a role from acting as a client node, whatever Peers allows. Such a node has
+	// some rights without a token, which Consul would deny to that certificate.
+	NamedClients bool
+	// LearnsServerCheck makes a node that enrolls drop UnnamedServers if the server that enrolls it has a server's name.
+	LearnsServerCheck bool
+}
+
+// Within returns rules that accept no peer beyond limit, whichever certificate the node has.
+func (r TLSRules) Within(limit Peers) TLSRules {
+	r.Peers, r.IfUnnamed = r.Peers.Within(limit), r.IfUnnamed.Within(limit)
+	return r
 }
