@@ -25,7 +25,7 @@ func TestRowsAreConsistent(t *testing.T) {
 		}
 		inDefinition := table.row(blockOf(r.name)).definitions != nil
 		hasMeaning := r.typ != nil || r.obeyed || r.block || r.guard == restricts || r.guard == harmless ||
-			r.check != nil || r.unsupported != "" || inDefinition
+			r.check != nil || r.unsupported != "" || r.missed != nil || inDefinition
 		joined := r.merge == appends && r.kind() == reflect.String && isSecurityKey(r.name) // see setText
 		for mistake, made := range map[string]bool{
 			"has no field and no meaning":             !hasMeaning,
