@@ -171,6 +171,8 @@ type Backup struct {
 	Encrypted bool `json:"encrypted,omitempty"`
 	// ListedAt is when this node began its latest successful listing of the destination.
 	ListedAt time.Time `json:"listed_at,omitzero"`
+	// LostAt is when this node last found that its newest archive had disappeared from the destination.
+	LostAt time.Time `json:"lost_at,omitzero"`
 	// Seen has the last few backups that were the newest one for this node, the oldest first.
 	Seen []SeenBackup `json:"seen,omitempty"`
 }

@@ -74,6 +74,9 @@ func lacksBackupOf(own, other *api.Backup) bool {
 	if own.Destination != other.Destination || other.Last == nil {
 		return false
 	}
+	if other.ListedAt.Sub(own.LostAt) <= listingDelay { // the other server may not have noticed a deletion yet
+		return false
+	}
 	return slices.ContainsFunc(other.Seen, func(b api.SeenBackup) bool {
 		remains := b.At.Sub(other.Last.At) < namePrecision // an operator may have deleted the newest ones
 		missing := own.Last == nil || b.At.Sub(own.Last.At) >= namePrecision

@@ -18,6 +18,8 @@ func TestServersThatListDifferentBackups(t *testing.T) {
 	leader := api.Backup{Last: last(60), ListedAt: at(70), Seen: []api.SeenBackup{{At: at(0), SeenAt: at(10)}, {At: at(60), SeenAt: at(70)}}}
 	pruned := leader
 	pruned.Last = last(0)
+	relisted := leader
+	relisted.ListedAt = at(75)
 	for name, tc := range map[string]struct {
 		leader, follower api.Backup
 		reported         bool
@@ -29,6 +31,9 @@ func TestServersThatListDifferentBackups(t *testing.T) {
 		"the newest is missing":           {leader, api.Backup{Last: last(0), ListedAt: at(72)}, true},
 		"all are missing":                 {leader, api.Backup{ListedAt: at(69)}, true},
 		"the newest was deleted":          {pruned, api.Backup{Last: last(0), ListedAt: at(80)}, false},
+		"only one has noticed a deletion": {leader, api.Backup{Last: last(0), ListedAt: at(74), LostAt: at(74)}, false},
+		"the other listed from a cache":   {relisted, api.Backup{Last: last(0), ListedAt: at(74), LostAt: at(74)}, false},
+		"the other still has it":          {relisted, api.Backup{Last: last(0), ListedAt: at(78), LostAt: at(73)}, true},
 		"another destination":             {leader, api.Backup{Destination: "s3://next", ListedAt: at(80)}, false},
 		"a failure has its own finding":   {leader, api.Backup{Error: "denied", ListedAt: at(80)}, false},
 		"an earlier release":              {leader, api.Backup{}, false},

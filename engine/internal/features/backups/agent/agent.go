@@ -93,6 +93,8 @@ type Status struct {
 	// Listed is when the latest successful listing began. Seen has the latest values of Last, and must not be modified.
 	Listed time.Time
 	Seen   []api.SeenBackup
+	// Lost is when a listing last ended that lacked the previous Last, and had no newer archive.
+	Lost time.Time
 }
 
 // maxSeen is the length of Status.Seen. With the shortest interval, it reaches back beyond another server's latest listing.

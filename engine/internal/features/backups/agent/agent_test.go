@@ -324,3 +324,23 @@ func TestUnverifiedBackupExpiresNothingAndStaysAFailure(t *testing.T) {
 		}
 	})
 }
+
+// The time of a loss must not advance with later listings, or those of another server would never be newer.
+func TestDisappearanceOfTheNewestArchiveIsRecorded(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, options.Backup{Interval: "1h", RetainCount: 2})
+		c.lead(0)
+		c.after(2*time.Hour + 11*time.Minute)
+		for i, a := range c.agents {
+			if lost := a.Status().Lost; !lost.IsZero() {
+				t.Errorf("agent %d has lost an archive at %v, although only old ones were deleted", i, lost)
+			}
+		}
+		newest, deleted := c.agents[1].Status().Last.Name, time.Now()
+		c.shelf.set(func(s *memStore) { delete(s.files, newest) })
+		c.after(3 * listInterval)
+		if delay := c.agents[1].Status().Lost.Sub(deleted); delay < 0 || delay > listInterval {
+			t.Errorf("the loss was recorded %v after the deletion", delay)
+		}
+	})
+}

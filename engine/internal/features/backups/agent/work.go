@@ -29,8 +29,12 @@ func (a *Agent) list(ctx context.Context, store destination.Store) ([]Archive, e
 	}
 	all := archives(files, a.prefix)
 	a.change(func(s *Status) {
+		last, ok := newest(all, time.Now())
+		if s.Last != nil && (!ok || last.Name != s.Last.Name && last.Begun.Before(s.Last.Begun)) {
+			s.Lost = time.Now()
+		}
 		s.Count, s.Last, s.Listed = len(all), nil, began
-		if last, ok := newest(all, time.Now()); ok {
+		if ok {
 			s.setLast(last)
 		}
 	})
