@@ -87,7 +87,7 @@ func integrity(r *api.NodeStores) (all []Finding) {
 	for i := range r.Stores {
 		s := &r.Stores[i]
 		if Corrupt(s.Verification) {
-			all = append(all, corruptLog(s))
+			all = append(all, corruptLog(s)...)
 		}
 		for _, p := range s.Partitions {
 			switch {
@@ -109,12 +109,17 @@ func integrity(r *api.NodeStores) (all []Finding) {
 	return all
 }
 
-func corruptLog(s *api.Store) Finding {
-	f := Finding{Kind: LogCorrupt, Severity: Critical, Summary: fmt.Sprintf("verification found the log of %s corrupt", s.Path), Remedy: RemedyLogCorrupt}
-	if s.Verification.WriteChecksumFailures > 0 {
-		f.Variant = Received
+func corruptLog(s *api.Store) (all []Finding) {
+	v := s.Verification
+	if v.ReadChecksumFailures > v.RepairedFailures {
+		all = append(all, Finding{Kind: LogCorrupt, Severity: Critical, Remedy: RemedyLogCorrupt,
+			Summary: fmt.Sprintf("verification found the log of %s corrupt", s.Path)})
 	}
-	return f
+	if v.WriteChecksumFailures > 0 {
+		all = append(all, Finding{Kind: LogCorrupt, Variant: Received, Severity: Critical, Remedy: RemedyLogCorrupt,
+			Summary: fmt.Sprintf("verification found that the log of %s differs from the leader's", s.Path)})
+	}
+	return all
 }
 
 // Corrupt reports whether the verification of a log has found a mismatch since the engine started, and that mismatch has not

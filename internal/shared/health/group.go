@@ -149,7 +149,8 @@ func (g group) member(n *Node) []Finding {
 	default:
 		return nil
 	}
-	if p.NotReady != "" && (f.Kind == Joining || f.Kind == Lagging) {
+	unready := p.NotReady != "" || p.State == "Waiting" // a server that has not started raft gives no other reason
+	if unready && (f.Kind == Joining || f.Kind == Lagging) {
 		f.Variant = Unready
 	}
 	return []Finding{f}

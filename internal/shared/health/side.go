@@ -51,6 +51,10 @@ func sideDisks(s *api.Store) (all []Finding) {
 				Detail: "the next snapshot must fit on it" + timeLeft(side),
 				Remedy: RemedyDiskFilling})
 		}
+		filling := side.Alarm || soon && !side.DataDiskFirst
+		if filling {
+			all = append(all, sideFilling(s, side))
+		}
 		switch {
 		case !side.Armed:
 			all = append(all, off)
@@ -58,14 +62,7 @@ func sideDisks(s *api.Store) (all []Finding) {
 			all = append(all, Finding{Kind: SideUnhealthy, Severity: Warning, Transient: true,
 				Summary: fmt.Sprintf("the side disk %s does not respond in time", side.Path), Detail: cmp.Or(side.Error, "its last writes were late"),
 				Remedy: RemedySideUnhealthy})
-		case side.Alarm, soon && !side.DataDiskFirst:
-			state, variant := "is almost full", Variant("")
-			if !side.Alarm {
-				state, variant = "will soon be full", RunningOut
-			}
-			all = append(all, Finding{Kind: SideFull, Variant: variant, Severity: Critical, Summary: fmt.Sprintf("the side disk %s %s", side.Path, state),
-				Detail: fmt.Sprintf("the log of %s uses %d of %d bytes", s.Path, side.JournalBytes, side.BudgetBytes) + timeLeft(side),
-				Remedy: onDisk(RemedySideFilling, s)})
+		case filling: // it explains the remaining cases
 		case side.ShortOfSpace:
 			all = append(all, Finding{Kind: SideFull, Severity: Warning,
 				Summary: fmt.Sprintf("the side disk %s has too little free space to bridge a stall", side.Path),
@@ -79,6 +76,16 @@ func sideDisks(s *api.Store) (all []Finding) {
 		}
 	}
 	return all
+}
+
+func sideFilling(s *api.Store, side api.Side) Finding {
+	state, variant := "is almost full", Variant("")
+	if !side.Alarm {
+		state, variant = "will soon be full", RunningOut
+	}
+	return Finding{Kind: SideFull, Variant: variant, Severity: Critical, Summary: fmt.Sprintf("the side disk %s %s", side.Path, state),
+		Detail: fmt.Sprintf("the log of %s uses %d of %d bytes", s.Path, side.JournalBytes, side.BudgetBytes) + timeLeft(side),
+		Remedy: onDisk(RemedySideFilling, s)}
 }
 
 // timeLeft returns a clause that estimates when the first disk will be full during a stall.
