@@ -120,6 +120,8 @@ var incidents = map[reported]string{
 	{health.PrefixQuota, health.Notice, "", ""}:               "PrefixQuotaFilling",
 	{health.Certificate, health.Warning, "", ""}:              "CertificateEnding",
 	{health.Certificate, health.Critical, "", ""}:             "CertificateEnding CertificateExpired",
+	{health.ClientCertificate, health.Warning, "", ""}:        "CertificateEnding",
+	{health.ClientCertificate, health.Critical, "", ""}:       "CertificateEnding CertificateExpired",
 	{health.Backup, health.Warning, health.Overdue, ""}:       "BackupOld",
 	{health.Backup, health.Warning, "", ""}:                   "BackupFailing",
 	{health.Diverged, health.Critical, "", ""}:                "ReplicasDiffer",

@@ -31,8 +31,9 @@ groups:
             unless health_findings{job='holdfast',about='',kind='data_quota',severity='warning'}
             unless health_findings{job='holdfast',about='',kind='data_quota',severity='critical'}
             unless health_findings{job='holdfast',kind='prefix_quota'}
-            unless health_findings{job='holdfast',about='',kind='certificate'}
+            unless health_findings{job='holdfast',about='',kind=~'certificate|client_certificate'}
             unless health_findings{job='holdfast',about='',kind='certificate',severity='critical'}
+            unless health_findings{job='holdfast',about='',kind='client_certificate',severity='critical'}
             unless health_findings{job='holdfast',kind='backup',variant='overdue'}
             unless health_findings{job='holdfast',about='',kind='backup',variant=''}
             unless health_findings{job='holdfast',kind=~'diverged|lost_writes'}
@@ -239,12 +240,14 @@ groups:
           max by (cluster) (health_findings{job='holdfast',kind='no_leader'}) > 0
           unless on (cluster) health_available{job="holdfast"} == 1
           or max by (cluster) (up{job="holdfast",role!="client"}) == 0
+          or max by (cluster) (health_available{job="holdfast"}) == 0
         for: 30s
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.cluster }}: no server has contact with a leader"
+          summary: "{{ $labels.cluster }}: no server has contact with a leader that can commit"
           description: >-
-            No server that Prometheus reaches knows a leader of a partition, so its writes fail.
+            No server that Prometheus reaches knows a leader of a partition that can commit, so its writes fail. This includes servers that all wait
+            to start.
             {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,kind='no_leader'})" $labels.cluster | query }}
             Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
             {{- else }}
@@ -263,8 +266,8 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: the server cannot serve requests"
           description: >-
-            The engine runs, but requests through it have failed for two minutes: it has no leader, cannot forward to it, lags behind it, or leads
-            without committing.
+            The engine runs, but requests through it have failed for two minutes: it waits to join, has no leader, cannot forward to it, lags behind
+            it, or leads without committing.
             {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind=~'not_ready|cut_off|no_leader|no_progress|partition_failed|quarantined|lost_writes'} or health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='joining',variant='unready'} or health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='lagging',variant='unready'})" $labels.cluster $labels.node | query }}
             Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
             {{- else }}
@@ -275,12 +278,14 @@ groups:
       - alert: HoldfastLinkFailing
         expr: |-
           max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind=~'link_failed|partial_partition'}) > 0
+          unless on (cluster, node) (up{job="holdfast",role="client"} unless on (cluster) health_available{job="holdfast"} == 1)
         for: 2m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: a link to a server fails"
           description: >-
-            A connection to a server fails in one direction, in both, or for large packets. Requests may still succeed through another server.
+            A connection to a server fails in one direction, in both, or for large packets. Requests may still succeed through another server. Client
+            nodes do not fire it while no server is available.
             {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind=~'link_failed|partial_partition'})" $labels.cluster $labels.node | query }}
             Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
             {{- else }}
@@ -355,14 +360,15 @@ groups:
 
       - alert: HoldfastCertificateEnding
         expr: |-
-          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='certificate'}) > 0
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind=~'certificate|client_certificate'}) > 0
         for: 5m
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: a certificate expires within a month"
           description: >-
-            A certificate of the node, of a CA or of a client expires within 30 days, or is in the last quarter of a shorter lifetime.
-            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='certificate'})" $labels.cluster $labels.node | query }}
+            A certificate of the node, of a CA or of a client expires within 30 days, or is in the last quarter of a shorter lifetime. It also fires
+            for a client that is refused for an expired certificate.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind=~'certificate|client_certificate'})" $labels.cluster $labels.node | query }}
             Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
             {{- else }}
             `holdfast status` shows the cause and its remedy.
@@ -371,7 +377,8 @@ groups:
 
       - alert: HoldfastCertificateExpired
         expr: |-
-          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='certificate',severity='critical'}) > 0
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='certificate',severity='critical'}
+            or health_findings{job='holdfast',about='',kind='client_certificate',severity='critical'}) > 0
           or last_over_time(security_certificate_expiration_node{job="holdfast"}[1d]) < time()
           or last_over_time(security_certificate_expiration_https{job="holdfast"}[1d]) < time()
           or last_over_time(security_certificate_expiration_ca{job="holdfast"}[1d]) < time()
@@ -380,8 +387,9 @@ groups:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: a certificate has expired"
           description: >-
             A certificate of the node or of a client has expired. Open connections stay open, and new ones fail. The plain port on the node's loopback
-            address still works.
-            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='certificate',severity='critical'})" $labels.cluster $labels.node | query }}
+            address still works. A refused client fires this alert only if the node has accepted its certificate in the last 25 hours of its validity,
+            and has not restarted since. Otherwise, it fires only HoldfastCertificateEnding.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='certificate',severity='critical'} or health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='client_certificate',severity='critical'})" $labels.cluster $labels.node | query }}
             Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
             {{- else }}
             `holdfast status` shows the cause and its remedy.

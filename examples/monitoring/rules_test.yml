@@ -242,6 +242,37 @@ tests:
           - {labels: '{alertname="HoldfastNotReady",severity="critical",node="a"}', value: 1}
           - {labels: '{alertname="HoldfastServerUnreachable",severity="warning"}', value: 1}
 
+  - name: all servers wait to start
+    interval: 1m
+    input_series:
+      - {series: 'up{job="holdfast",cluster="c",node="a"}', values: '1x5'}
+      - {series: 'health_available{job="holdfast",cluster="c",node="a"}', values: '0x5'}
+      - {series: 'health_findings{job="holdfast",cluster="c",node="a",kind="joining",severity="warning",variant="unready"}', values: '1x5'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples:
+          - {labels: '{alertname="HoldfastNoLeader",severity="critical"}', value: 1}
+          - {labels: '{alertname="HoldfastNotReady",severity="critical",node="a"}', value: 1}
+
+  - name: a client node's link fails, and then the only server goes down
+    interval: 1m
+    input_series:
+      - {series: 'up{job="holdfast",cluster="c",node="a"}', values: '1x3 0x5'}
+      - {series: 'health_available{job="holdfast",cluster="c",node="a"}', values: '1x3 stale'}
+      - {series: 'up{job="holdfast",cluster="c",node="x",role="client",voter="no"}', values: '1x9'}
+      - {series: 'health_findings{job="holdfast",cluster="c",node="x",role="client",voter="no",kind="link_failed",severity="critical"}', values: '1x9'}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 3m
+        exp_samples: [{labels: '{alertname="HoldfastLinkFailing",severity="warning",node="x"}', value: 1}]
+      - expr: *firing
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="HoldfastNodeDown",severity="warning",node="a"}', value: 1}
+          - {labels: '{alertname="HoldfastQuorumLost",severity="critical"}', value: 1}
+          - {labels: '{alertname="HoldfastNoLeader",severity="critical"}', value: 1}
+
   - name: one node exports no findings
     interval: 1m
     input_series:

@@ -65,12 +65,12 @@ func TestClientCertificatesExpire(t *testing.T) {
 		}
 		shop := client(a.ca, "shop", 10*time.Second)
 		shop()
-		g.shows(server, holdfastStatus, `"status":"degraded".*"kind":"certificate","severity":"warning"[^}]*expires soon[^}]*shop`)
+		g.shows(server, holdfastStatus, `"status":"degraded".*"kind":"client_certificate","severity":"warning"[^}]*expires soon[^}]*shop`)
 		time.Sleep(11 * time.Second) // virtual time
 		shop()
-		g.shows(server, holdfastStatus, `"kind":"certificate","severity":"critical"[^}]*is refused[^}]*shop`)
+		g.shows(server, holdfastStatus, `"kind":"client_certificate","severity":"critical"[^}]*is refused[^}]*shop`)
 		const metrics = "/v1/agent/metrics?format=prometheus&token=root"
-		g.shows(server, metrics, `health_findings{about="",kind="certificate",severity="critical",variant=""} 1`)
+		g.shows(server, metrics, `health_findings{about="",kind="client_certificate",severity="critical",variant=""} 1`)
 		g.shows(server, metrics, `security_handshakes_refused{cause="expired",listener="https"}`)
 		_, _ = io.Copy(io.Discard, tls.Client(g.connect(g.address("a")), &tls.Config{InsecureSkipVerify: true})) // it is refused
 		g.shows(server, metrics, `security_handshakes_refused{cause="no_certificate",listener="server"}`)
@@ -82,10 +82,10 @@ func TestClientCertificatesExpire(t *testing.T) {
 
 		client(a.ca, "shop", 365*days)()
 		client(oldCA(), "forged", -time.Hour)() // its issuer has the same name
-		g.expectNoFinding(`"kind":"certificate"`)
+		g.expectNoFinding(`"kind":"client_certificate"`)
 
 		client(a.ca, "report", -time.Hour)()
-		g.shows(server, holdfastStatus, `"kind":"certificate","severity":"warning"[^}]*is refused[^}]*report`)
+		g.shows(server, holdfastStatus, `"kind":"client_certificate","severity":"warning"[^}]*is refused[^}]*report`)
 	})
 }
 
@@ -101,14 +101,11 @@ func TestTokenOfANodeExpires(t *testing.T) {
 			}
 		}
 		setAll(appToken)
-		for _, step := range []struct {
-			after time.Duration
-			want  string
-		}{{70 * time.Second, `expires soon","why":"acl.tokens.dns expires at`}, {10 * time.Second, `has expired","why":"acl.tokens.dns expired at`}} {
-			time.Sleep(step.after) // virtual time
-			for _, at := range nodes {
-				g.shows(at, "/_status/stores", step.want)
-			}
+		time.Sleep(70 * time.Second) // virtual time
+		g.expectNoFinding(`"kind":"credential"`)
+		time.Sleep(10 * time.Second) // virtual time
+		for _, at := range nodes {
+			g.shows(at, "/_status/stores", `has expired","why":"acl.tokens.dns expired at`)
 		}
 		setAll(jobSecret)
 		g.expectNoFinding(`"kind":"credential"`)

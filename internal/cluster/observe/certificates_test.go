@@ -36,3 +36,15 @@ func TestExpiredCertificate(t *testing.T) {
 		}
 	}
 }
+
+func TestExternalCAKeepsTheRemedyOfAClient(t *testing.T) {
+	client := api.Problem{Kind: string(health.ClientCertificate), What: "expiring", Next: "Renew the client's"}
+	nodes := Nodes{"a": {Name: "a", Status: agentapi.Status{
+		Spec:   &agentapi.Spec{Servers: []agentapi.Server{{Name: "a", Voter: true}}, TLS: &agentapi.TLS{ExternalCA: "sha256:1"}},
+		Engine: agentapi.Engine{State: agentapi.EngineRunning, Stores: &api.NodeStores{Problems: []api.Problem{client}}},
+	}}}
+	found := slices.DeleteFunc(nodes.Health().Findings, func(f health.Finding) bool { return f.Summary != client.What })
+	if len(found) != 1 || found[0].Remedy != client.Next+"." {
+		t.Errorf("the findings are %+v", found)
+	}
+}

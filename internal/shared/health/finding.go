@@ -69,6 +69,7 @@ const (
 	Backup             Kind = "backup"
 	BackupRetention    Kind = "backup_retention"
 	Certificate        Kind = "certificate"
+	ClientCertificate  Kind = "client_certificate"
 	Credential         Kind = "credential"
 	Unenforced         Kind = "security_not_enforced"
 	Plaintext          Kind = "plaintext"
@@ -151,6 +152,7 @@ var kinds = []kindInfo{
 	{Backup, 0, "Backups are failing"},
 	{BackupRetention, 0, "Expired backups cannot be deleted"},
 	{Certificate, 0, "A certificate is expiring"},
+	{ClientCertificate, 0, "A client's certificate is expiring or has expired"},
 	{Credential, 0, "A node's token or a credential of an auth method is expiring"},
 	{Unenforced, 0, "A security setting is not enforced"},
 	{Overridden, 0, "A systemd drop-in overrides the configuration"},

@@ -8,6 +8,9 @@ import "time"
 // expiryWarning is how long before its expiry a credential is reported, which leaves time to find who can issue a new one.
 const expiryWarning = 30 * 24 * time.Hour
 
+// minLifetime is the shortest lifetime of a credential that people renew by hand.
+const minLifetime = 7 * 24 * time.Hour
+
 // Validity is the period in which a certificate or token is accepted.
 type Validity struct{ From, Until time.Time }
 
@@ -19,6 +22,9 @@ func (v Validity) Ending(now time.Time) bool {
 
 // Ended reports whether the period is over.
 func (v Validity) Ended(now time.Time) bool { return !now.Before(v.Until) }
+
+// ShortLived reports whether the period is that of an automatic issuer, which may renew at any point of it.
+func (v Validity) ShortLived() bool { return v.Lifetime() < minLifetime }
 
 // Lifetime returns the length of the period.
 func (v Validity) Lifetime() time.Duration { return v.Until.Sub(v.From) }

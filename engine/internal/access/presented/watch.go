@@ -26,9 +26,6 @@ const (
 	maxCertificates = 1000
 	// maxName is the number of characters of a name that are kept.
 	maxName = 64
-	// minLifetime excludes the certificates of automatic issuers, which may renew at any point of a short lifetime. Those are
-	// reported only once they are refused.
-	minLifetime = 7 * 24 * time.Hour
 	// rememberUse is how long a certificate counts as in use after its last connection. It spans the runs of a daily job.
 	rememberUse = 25 * time.Hour
 	// rememberRefusal is how long a refusal is reported.
@@ -47,6 +44,7 @@ type record struct {
 	open      int       // connections
 	usedAt    time.Time // the last start or end of a connection; zero if none was accepted
 	refusedAt time.Time
+	replaced  bool // a renewal has appeared since it was last presented
 	stored    bool // it has found a place in the Watch
 	logged    bool
 }
@@ -75,15 +73,12 @@ func (w *Watch) Accepted(chains [][]*x509.Certificate, from net.Addr) (closed fu
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	r, known := w.findLocked(seen)
-	w.removeLocked(r.name, func(old *record) bool {
-		inUse := old.open > 0 || now.Sub(old.usedAt) < overlap || now.Sub(old.refusedAt) < overlap
-		return old.validity.Until.Before(r.validity.Until) && (!known || !inUse)
-	})
+	w.replaceOlderLocked(r, known, now)
 	if !known {
 		w.addLocked(r, now)
 	}
 	r.open++
-	r.usedAt = now
+	r.usedAt, r.replaced = now, false
 	if r.ending(now) {
 		w.logLocked(r, expiring, now)
 	}
@@ -92,7 +87,23 @@ func (w *Watch) Accepted(chains [][]*x509.Certificate, from net.Addr) (closed fu
 		defer w.mu.Unlock()
 		r.open--
 		r.usedAt = time.Now()
+		// After the expiry, the record must remain to show that a client which is refused next has the key.
+		if r.replaced && r.open == 0 && !r.validity.Ended(r.usedAt) {
+			w.removeLocked(r.name, func(other *record) bool { return other == r })
+		}
 	}
+}
+
+// replaceOlderLocked removes the records that r renews. Those with open connections may belong to another instance of the
+// client, and remain until these have ended.
+func (w *Watch) replaceOlderLocked(r *record, known bool, now time.Time) {
+	for _, old := range w.mu.byName[r.name] {
+		recent := old.open > 0 || now.Sub(old.usedAt) < overlap || now.Sub(old.refusedAt) < overlap
+		if old.validity.Until.Before(r.validity.Until) && (!known || !recent) {
+			old.replaced, old.refusedAt = true, time.Time{}
+		}
+	}
+	w.removeLocked(r.name, func(old *record) bool { return old.replaced && old.open == 0 })
 }
 
 // Refused records a chain that was refused as expired, if it led to one of roots until then.
@@ -111,7 +122,7 @@ func (w *Watch) Refused(chain []*x509.Certificate, roots *x509.CertPool, from ne
 	if r.refusedAt.IsZero() {
 		r.logged = false
 	}
-	r.refusedAt = now
+	r.refusedAt, r.replaced = now, false
 	w.logLocked(r, refused, now)
 }
 
@@ -173,10 +184,14 @@ func (r *record) inUse(now time.Time) bool {
 	return r.open > 0 || now.Sub(r.usedAt) < rememberUse && !r.validity.Ended(now)
 }
 
+func (r *record) usedUntilExpiry() bool {
+	return r.open > 0 || r.validity.Until.Sub(r.usedAt) < rememberUse
+}
+
 func (r *record) refused(now time.Time) bool { return now.Sub(r.refusedAt) < rememberRefusal }
 
 func (r *record) ending(now time.Time) bool {
-	return r.validity.Ending(now) && r.validity.Lifetime() >= minLifetime && r.inUse(now)
+	return r.validity.Ending(now) && !r.validity.ShortLived() && r.inUse(now)
 }
 
 func (r *record) describe(now time.Time) string {
@@ -189,8 +204,8 @@ func (r *record) describe(now time.Time) string {
 const next = "Issue a new certificate with the same name, and make the client load it. holdfast status shows the name to a token with operator read"
 
 var (
-	expiring = api.Problem{Kind: string(health.Certificate), What: "the certificate of a client expires soon", Next: next}
-	refused  = api.Problem{Kind: string(health.Certificate), What: "a client is refused because its certificate has expired", Next: next}
+	expiring = api.Problem{Kind: string(health.ClientCertificate), What: "the certificate of a client expires soon", Next: next}
+	refused  = api.Problem{Kind: string(health.ClientCertificate), What: "a client is refused because its certificate has expired", Next: next}
 )
 
 func (w *Watch) logLocked(r *record, p api.Problem, now time.Time) {
@@ -215,7 +230,7 @@ func (w *Watch) Problems(now time.Time) (found []api.Problem) {
 			case r.refused(now):
 				ended = append(ended, subject(r))
 				// A refused caller has not proved that it has the key, so a copy of an old certificate must not page anyone.
-				refusals.Failing = refusals.Failing || r.validity.Until.Sub(r.usedAt) < rememberUse
+				refusals.Failing = refusals.Failing || r.usedUntilExpiry()
 			case r.ending(now):
 				ending = append(ending, subject(r))
 			}

@@ -5,6 +5,8 @@ package presented
 
 import (
 	"bytes"
+	"crypto/ed25519"
+	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"fmt"
@@ -15,6 +17,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 const day = 24 * time.Hour
@@ -54,8 +58,9 @@ func TestRenewal(t *testing.T) {
 
 		renewed := yearly("shop", 365*day)
 		connect(w, renewed)()
-		expect(t, w, "after the renewal", "")
+		expect(t, w, "while a connection has the old one", "shop")
 		closed()
+		expect(t, w, "after the renewal", "")
 
 		connect(w, old)()
 		connect(w, renewed)()
@@ -107,4 +112,55 @@ func TestRecordsAreBounded(t *testing.T) {
 			t.Errorf("there are %d names, %d records and %d lines in the log", len(w.mu.byName), w.mu.count, lines)
 		}
 	})
+}
+
+// selfSigned returns a certificate like yearly's that can be verified, and a pool with it.
+func selfSigned(t *testing.T, name string, left time.Duration) (*x509.Certificate, *x509.CertPool) {
+	t.Helper()
+	public, key, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	template := yearly(name, left)
+	der, err := x509.CreateCertificate(rand.Reader, template, template, public, key)
+	if err != nil {
+		t.Fatal(err)
+	}
+	cert, err := x509.ParseCertificate(der)
+	if err != nil {
+		t.Fatal(err)
+	}
+	roots := x509.NewCertPool()
+	roots.AddCert(cert)
+	return cert, roots
+}
+
+func TestRefusalIsCriticalForACertificateInUse(t *testing.T) {
+	for name, tc := range map[string]struct{ accepted, renewed, closed, failing bool }{
+		"an old connection is open":        {accepted: true, failing: true},
+		"another instance was renewed":     {accepted: true, renewed: true, failing: true},
+		"the old instance connects again":  {accepted: true, renewed: true, closed: true, failing: true},
+		"the node has not seen the client": {},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			w := New(hclog.NewNullLogger())
+			old, roots := selfSigned(t, "shop", 10*day)
+			var closed func()
+			if tc.accepted {
+				closed = connect(w, old)
+			}
+			if tc.renewed {
+				connect(w, yearly("shop", 365*day))
+			}
+			time.Sleep(11 * day)
+			if tc.closed {
+				closed()
+			}
+			w.Refused([]*x509.Certificate{old}, roots, address)
+			found := w.Problems(time.Now())
+			if len(found) != 1 || found[0].Failing != tc.failing || health.KindOf(found[0].Kind) != health.ClientCertificate {
+				t.Errorf("%s: the status has %#v", name, found)
+			}
+		})
+	}
 }

@@ -69,6 +69,9 @@ func (a *Agent) expiryProblemLocked(now time.Time) *api.Problem {
 		if inherited || validity.Until.IsZero() || !validity.Ending(now) {
 			continue
 		}
+		if validity.ShortLived() && !validity.Ended(now) {
+			continue
+		}
 		ending = append(ending, "acl.tokens."+string(kind)+" "+validity.End(now))
 		if validity.Ended(now) {
 			p.What, p.Failing = "a token of this node has expired", true

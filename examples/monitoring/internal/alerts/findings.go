@@ -23,6 +23,13 @@ const expiredUnseen = `last_over_time(security_certificate_expiration_node{job="
 or last_over_time(security_certificate_expiration_https{job="holdfast"}[1d]) < time()
 or last_over_time(security_certificate_expiration_ca{job="holdfast"}[1d]) < time()`
 
+// noServerAvailable covers the servers that report no missing leader, because they are down or have a more specific finding.
+const noServerAvailable = `max by (cluster) (up{job="holdfast",role!="client"}) == 0
+or max by (cluster) (health_available{job="holdfast"}) == 0`
+
+// clientsWithoutServers selects the client nodes of a cluster for which HoldfastNoLeader fires.
+const clientsWithoutServers = `up{job="holdfast",role="client"} unless on (cluster) health_available{job="holdfast"} == 1`
+
 // named are the alerts for findings that have a name of their own. Released names must keep firing for the same incidents.
 var named = []Alert{
 	{
@@ -119,9 +126,9 @@ var named = []Alert{
 		Findings: []Match{{Kind: health.NoLeader}},
 		Cluster:  true,
 		Unless:   `on (cluster) health_available{job="holdfast"} == 1`,
-		Or:       `max by (cluster) (up{job="holdfast",role!="client"}) == 0`,
-		Summary:  "no server has contact with a leader",
-		Meaning:  "No server that Prometheus reaches knows a leader of a partition, so its writes fail.",
+		Or:       noServerAvailable,
+		Summary:  "no server has contact with a leader that can commit",
+		Meaning:  "No server that Prometheus reaches knows a leader of a partition that can commit, so its writes fail. This includes servers that all wait to start.",
 		Remedy:   health.RemedyNoLeader,
 		Guide:    noLeader,
 	},
@@ -133,15 +140,16 @@ var named = []Alert{
 			{Kind: health.Joining, Variants: []health.Variant{health.Unready}}, {Kind: health.Lagging, Variants: []health.Variant{health.Unready}},
 		},
 		Summary: "the server cannot serve requests",
-		Meaning: "The engine runs, but requests through it have failed for two minutes: it has no leader, cannot forward to it, lags behind it, or leads without committing.",
+		Meaning: "The engine runs, but requests through it have failed for two minutes: it waits to join, has no leader, cannot forward to it, lags behind it, or leads without committing.",
 		Remedy:  health.RemedyNotServing,
 		Guide:   noLeader,
 	},
 	{
 		Name: "HoldfastLinkFailing", Severity: health.Warning, For: "2m",
 		Findings: []Match{{Kind: health.LinkFailed}, {Kind: health.PartialPartition}},
+		Unless:   "on (cluster, node) (" + clientsWithoutServers + ")",
 		Summary:  "a link to a server fails",
-		Meaning:  "A connection to a server fails in one direction, in both, or for large packets. Requests may still succeed through another server.",
+		Meaning:  "A connection to a server fails in one direction, in both, or for large packets. Requests may still succeed through another server. Client nodes do not fire it while no server is available.",
 	},
 	{
 		Name: "HoldfastDiskFull", Severity: health.Critical,
@@ -178,18 +186,21 @@ var named = []Alert{
 	},
 	{
 		Name: "HoldfastCertificateEnding", Severity: health.Warning, For: "5m",
-		Findings: []Match{{Kind: health.Certificate}},
+		Findings: []Match{{Kind: health.Certificate}, {Kind: health.ClientCertificate}},
 		Summary:  "a certificate expires within a month",
-		Meaning:  "A certificate of the node, of a CA or of a client expires within 30 days, or is in the last quarter of a shorter lifetime.",
-		Guide:    rotation,
+		Meaning: "A certificate of the node, of a CA or of a client expires within 30 days, or is in the last quarter of a shorter lifetime. " +
+			"It also fires for a client that is refused for an expired certificate.",
+		Guide: rotation,
 	},
 	{
 		Name: "HoldfastCertificateExpired", Severity: health.Critical,
-		Findings: []Match{{Kind: health.Certificate, Severity: health.Critical}},
+		Findings: []Match{{Kind: health.Certificate, Severity: health.Critical}, {Kind: health.ClientCertificate, Severity: health.Critical}},
 		Or:       expiredUnseen,
 		Summary:  "a certificate has expired",
-		Meaning:  "A certificate of the node or of a client has expired. Open connections stay open, and new ones fail. The plain port on the node's loopback address still works.",
-		Guide:    rotation,
+		Meaning: "A certificate of the node or of a client has expired. Open connections stay open, and new ones fail. The plain port on the node's loopback address still works. " +
+			"A refused client fires this alert only if the node has accepted its certificate in the last 25 hours of its validity, and has not restarted since. " +
+			"Otherwise, it fires only HoldfastCertificateEnding.",
+		Guide: rotation,
 	},
 	{
 		Name: "HoldfastBackupOld", Severity: health.Warning, For: "5m",
