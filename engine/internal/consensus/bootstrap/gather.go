@@ -57,6 +57,9 @@ type announcement struct {
 	Proofs    [][]byte `json:"proofs,omitempty"`
 	// Lineage comes with a challenge and its response. It tells two clusters apart that have derived the same ID.
 	Lineage *lineage.ID `json:"lineage,omitempty"`
+
+	// keyErr stands for the response of a server with which no common gossip key was proved.
+	keyErr error
 }
 
 // discoveryRoute is the route of announcements.

@@ -6,6 +6,7 @@ package bootstrap
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -48,11 +49,15 @@ func askListed(ctx context.Context, mux *peernet.Mux, o Options, servers []contr
 		}
 		wg.Go(func() {
 			var a announcement
-			if err := mux.Exchange(ctx, peernet.Peer{ID: s.Name, Addr: s.Address}, discoveryRoute, self, &a); err != nil {
+			err := mux.Exchange(ctx, peernet.Peer{ID: s.Name, Addr: s.Address}, discoveryRoute, self, &a)
+			switch {
+			case errors.Is(err, peernet.ErrKey):
+				responses[i].keyErr = err
+			case err != nil:
 				o.Logger.Debug("a listed server does not respond", "server", s.Name, "address", s.Address, "error", err)
-				return
+			default:
+				responses[i] = a
 			}
-			responses[i] = a
 		})
 	}
 	wg.Wait()
@@ -72,8 +77,11 @@ func chooseAgain(cluster string, servers []contract.Server, derived string, resp
 // chooseID decides for ListedID. A server with the derived ID may itself be new, so any other ID takes precedence.
 func chooseID(cluster string, servers []contract.Server, derived string, responses []announcement) (id, wait string) {
 	votes, differing, confirmed := map[string]int{}, []string{}, false
+	var keyErr error
 	for _, a := range responses {
 		switch {
+		case a.keyErr != nil:
+			keyErr = a.keyErr
 		case a.Cluster != cluster || a.ClusterID == "":
 		case a.ClusterID == derived:
 			confirmed = true
@@ -91,6 +99,8 @@ func chooseID(cluster string, servers []contract.Server, derived string, respons
 		return ids[0], ""
 	case len(differing) > 0 && !confirmed:
 		return "", strings.Join(differing, "; ") + ": to add this server to that cluster, give its servers the same list as this one, and reload them"
+	case keyErr != nil && !confirmed: // that server may belong to a cluster with another ID
+		return "", keyErr.Error()
 	}
 	return derived, ""
 }

@@ -24,6 +24,7 @@ func TestChooseID(t *testing.T) {
 	has := func(id, names string) announcement {
 		return announcement{Cluster: "orders", ClusterID: id, Servers: list(names)}
 	}
+	refused := announcement{keyErr: peernet.ErrKey}
 	moved := has("old", "abcd")
 	moved.Servers[3].Address = "elsewhere:8300"
 	for name, tc := range map[string]struct {
@@ -40,6 +41,9 @@ func TestChooseID(t *testing.T) {
 		"a foreign server among its own": {responses: []announcement{has("other", "axy"), has("derived", "abcd")}, id: "derived"},
 		"the name has another address":   {responses: []announcement{moved}, wait: "d=elsewhere:8300"},
 		"another cluster name":           {responses: []announcement{{Cluster: "billing", ClusterID: "other", Servers: list("abcd")}}, id: "derived"},
+		"another gossip key":             {responses: []announcement{refused, {}}, wait: "no common gossip key"},
+		"one server has another key":     {responses: []announcement{refused, has("old", "abcd")}, id: "old"},
+		"one founder has another key":    {responses: []announcement{refused, has("derived", "abcd")}, id: "derived"},
 		"two clusters":                   {responses: []announcement{has("old", "abcd"), has("other", "abcd")}, wait: "different clusters"},
 		"two clusters, one with more":    {responses: []announcement{has("old", "abcd"), has("aaa", "abcd"), has("old", "abcd")}, id: "old"},
 	} {
