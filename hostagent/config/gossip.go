@@ -47,7 +47,11 @@ func (f *File) gossip(c *Config) {
 		} else {
 			g.Key = key
 			g.AcceptUnencrypted, g.SendUnencrypted = f.disables("encrypt_verify_incoming"), f.disables("encrypt_verify_outgoing")
-			// Only a host agent assigns a cluster ID. An apply changes the key by restarting one engine at a time, and has TLS
+			if g.SendUnencrypted && !g.AcceptUnencrypted { // nodes with this configuration would drop each other's gossip
+				g.SendUnencrypted = false
+				c.ignore("encrypt_verify_incoming is not false", "encrypt_verify_outgoing")
+			}
+			// A host agent always assigns a cluster ID. An apply changes the key by restarting one engine at a time, and has TLS
 			// unless all nodes are on one machine.
 			g.SparesServerPort = f.Cluster.ID != "" && loopback(c.BindAddress)
 		}

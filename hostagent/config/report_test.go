@@ -36,6 +36,7 @@ func TestVerdicts(t *testing.T) {
 		{`acl { enabled = false default_policy = "deny" }`, "acl.default_policy", Ignored},
 		{`acl_datacenter = "dc1" acl_master_token = "x"`, "acl_master_token", Obeyed},
 		{`encrypt_verify_incoming = false`, "encrypt_verify_incoming", Ignored},
+		{`encrypt = "MDEyMzQ1Njc4OWFiY2RlZg==" encrypt_verify_outgoing = false`, "encrypt_verify_outgoing", Ignored},
 		{`tls { defaults { verify_incoming = true } }`, "tls.defaults.verify_incoming", Refused},
 		{`tls { https { verify_incoming = true } }`, "tls.https.verify_incoming", Refused},
 		{`{"ACL": {"Enabled": true, "Other": 1}}`, "ACL.Other", Refused},

@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
@@ -145,7 +147,6 @@ func (c *keyedCluster) awaitException(want string, others ...*node.Client) {
 	})
 }
 
-// The test fails if the front end creates no guard.
 func TestGossipKeyKeepsStrangersOut(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
@@ -167,6 +168,7 @@ func TestGossipKeyKeepsStrangersOut(t *testing.T) {
 		c.uses[follower] = withKey(otherKey)
 		stranger := c.Start(follower)
 		c.Put(c.LeaderOther("default", follower), "secret", "planted")
+		time.Sleep(stranger.Gossip().SettleTime()) // far longer than a member needs to catch up
 		if status, text := c.request(stranger, http.MethodGet, "/v1/kv/secret?raw&stale", ""); status == http.StatusOK {
 			t.Errorf("a server with another key has read %q", text)
 		}
@@ -175,8 +177,12 @@ func TestGossipKeyKeepsStrangersOut(t *testing.T) {
 		// The others reach each other through a tunnel.
 		leader := c.Leader("default")
 		follower = c.Follower("default")
-		c.Cut(leader, follower, true)
-		c.awaitWrite(c.Node(follower))
+		c.keepsLeader(func() {
+			c.Cut(leader, follower, true)
+			c.Put(leader, "tunneled", "arrived")
+			c.awaitResponse(c.Node(follower), "/v1/kv/tunneled?raw&stale", "arrived")
+			c.awaitWrite(c.Node(follower))
+		})
 	})
 }
 
@@ -274,5 +280,105 @@ func TestGossipKeyException(t *testing.T) {
 			t.Errorf("after a restart, the server makes the exception again: %s", why)
 		}
 		c.expectRefused("late", asOlderNode, "no common gossip key")
+	})
+}
+
+// Up to 0.5.0, servers with different keys replicate.
+func TestGossipKeysDifferAtUpgrade(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := newKeyedCluster(t, asOlderNode)
+		c.restart(withKey(otherKey), "c")
+		c.restart(withKey(clusterKey), "a", "b")
+		time.Sleep(2 * c.Node("a").Gossip().SettleTime())
+		c.Stop("b")
+		c.awaitWrite(c.Node("a"))
+		if why := exception(c.Node("a")); why != "c" {
+			t.Errorf("the exception is for %q", why)
+		}
+		c.restart(withKey(clusterKey), "b", "c")
+		c.awaitException("")
+	})
+}
+
+// After a power cut, the servers start long before the older client nodes.
+func TestGossipKeyExceptionAwaitsClientNodes(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := newKeyedCluster(t, asOlderNode)
+		late, lost := c.join("late", asOlderNode), c.join("lost", asOlderNode)
+		c.restart(withKey(clusterKey), c.Names()...)
+		c.awaitException("late; lost")
+		for _, name := range c.Names() {
+			Eventually(t, name+" to save the exception", func() error {
+				text, err := os.ReadFile(filepath.Join(c.Config(name).Stores[0].Path, "key-proof.json"))
+				if !bytes.Contains(text, []byte("late")) || !bytes.Contains(text, []byte("lost")) {
+					return errors.Join(err, errors.New(string(text)))
+				}
+				return nil
+			})
+		}
+		c.stopClient(late)
+		c.stopClient(lost)
+		for _, name := range c.Names() {
+			c.Stop(name)
+		}
+		for _, name := range c.Names() {
+			c.Start(name)
+		}
+		time.Sleep(2 * c.Node("a").Gossip().SettleTime())
+		c.awaitException("late; lost")
+		for _, name := range c.Names() {
+			c.expectResponse(c.Node(name), "PUT /v1/agent/force-leave/lost?prune", "", http.StatusOK, "")
+		}
+		c.awaitException("late")
+		late = c.join("late", asOlderNode)
+		c.awaitWrite(late)
+		for _, name := range c.Names() {
+			c.awaitMembers(name, "a:alive b:alive c:alive late:alive")
+		}
+		c.stopClient(late)
+		c.awaitMembers("a", "a:alive b:alive c:alive late:failed")
+		c.expectResponse(c.Node("a"), "PUT /v1/agent/force-leave/late?prune", "", http.StatusOK, "")
+		c.awaitException("")
+	})
+}
+
+// 0.5.0 ignores encrypt_verify_incoming and encrypt_verify_outgoing, and drops unencrypted gossip.
+func TestGossipKeyStillEncryptsAfterUpgrade(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		unverified := func(g *node.Gossip) { g.Key, g.AcceptUnencrypted, g.SendUnencrypted = []byte(clusterKey), true, true }
+		c := newKeyedCluster(t, asOlderNode)
+		c.Stop("a")
+		released := fmt.Sprintf(`{"version":1,"left":false,"members":[{"name":"b","address":%q}]}`, c.address("b"))
+		if err := os.WriteFile(filepath.Join(c.Config("a").Stores[0].Path, "members.json"), []byte(released), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		for range 2 {
+			c.restart(unverified, "a")
+			c.awaitMembers("a", "a:alive b:alive c:alive")
+			c.awaitMembers("b", "a:alive b:alive c:alive")
+		}
+		c.join("new", unverified)
+		c.awaitMembers("b", "a:alive b:alive c:alive new:alive")
+		for _, name := range []string{"a", "new"} {
+			if c.logs[name].count("ignoring encrypt_verify_outgoing") != 1 {
+				t.Errorf("%s sends unencrypted gossip", name)
+			}
+		}
+	})
+}
+
+func TestGossipKeyOfNewListedServerIsWrong(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := newKeyedCluster(t, withKey(clusterKey))
+		c.Stop("c")
+		cfg := *c.Config("c")
+		cfg.Gossip = &node.Gossip{Key: []byte(otherKey)}
+		if id, wait := node.ListedClusterID(t.Context(), cfg); !strings.Contains(wait, "no common gossip key") {
+			t.Errorf("id %q, wait %q", id, wait)
+		}
 	})
 }

@@ -18,7 +18,7 @@ import (
 
 // MemoryFile is the name of the file in which a node saves the other members:
 //
-//	{"version": 1, "left": false, "members": [{"name": "b", "address": "10.0.0.2:8300"}]}
+//	{"version": 1, "left": false, "members": [{"name": "b", "address": "10.0.0.2:8300"}], "obeys_outgoing": true}
 //
 // It is replaced atomically. A corrupt file is treated as missing.
 const MemoryFile = "members.json"
@@ -31,6 +31,8 @@ type savedMembers struct {
 	// Left means that the node left gracefully, and does not rejoin automatically.
 	Left    bool   `json:"left"`
 	Members []Seed `json:"members"`
+	// ObeysOutgoing is false if the node has ignored encrypt_verify_outgoing, as releases up to 0.5.0 do.
+	ObeysOutgoing bool `json:"obeys_outgoing,omitempty"`
 }
 
 // A Seed is a node to contact in order to join the cluster. Name may be empty.
@@ -55,6 +57,18 @@ func RememberedAddresses(dir string, rejoin bool) (all []string) {
 		for _, s := range m.Members {
 			all = append(all, s.Address)
 		}
+	}
+	return all
+}
+
+// RememberedNames returns the names in the MemoryFile of dir.
+func RememberedNames(dir string) (all []string) {
+	if dir == "" {
+		return nil
+	}
+	m, _ := loadMembers(dir) // the pool logs the error
+	for _, s := range m.Members {
+		all = append(all, s.Name)
 	}
 	return all
 }
@@ -101,7 +115,7 @@ func (m savedMembers) save(dir string) error {
 }
 
 func (m savedMembers) equal(o savedMembers) bool {
-	return m.Left == o.Left && slices.Equal(m.Members, o.Members)
+	return m.Left == o.Left && m.ObeysOutgoing == o.ObeysOutgoing && slices.Equal(m.Members, o.Members)
 }
 
 // liveSeeds returns the other live members, sorted by name.

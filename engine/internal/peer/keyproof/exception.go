@@ -4,6 +4,7 @@
 package keyproof
 
 import (
+	"maps"
 	"slices"
 	"time"
 )
@@ -14,7 +15,8 @@ import (
 //	              │                                     │
 //	              └────────────▶ enforcing ◀────────────┘  no node has needed the exception for a while
 //
-// Only a node that has the key can cause a step to excepting, or delay the one from it. No step leaves enforcing.
+// Only a node that has the key can cause a step to excepting, or delay the one from it. No step leaves enforcing,
+// but a start with Config.Optional deletes File.
 type stage string
 
 const (
@@ -30,6 +32,9 @@ type state struct {
 	// Awaited are the servers from the first start with a key that have not been seen to prove it. They may be down, or too old
 	// to gossip. A server that is added later does not count, because a stranger can join during the exception.
 	Awaited []string `json:"awaited,omitempty"`
+	// Older are the members that have not been seen to prove the key. Gossip forgets failed members at a restart, so this has the
+	// time since which each is missing from it, or else zero.
+	Older map[string]time.Time `json:"older,omitempty"`
 
 	unneededSince time.Time // zero while the exception may be needed
 }
@@ -48,12 +53,40 @@ type Evidence struct {
 	Now time.Time
 	// Members include the node itself.
 	Members []Member
+	// Departed are the nodes that have left, or that gossip has removed.
+	Departed []string
 	// Forgeable means that gossip accepts unencrypted messages, so that a stranger may have invented members.
 	Forgeable bool
 	// Servers are the names in a server's list of servers.
 	Servers []string
 	// Settle is how long a running node may take to become a member.
 	Settle time.Duration
+	// ReconnectTimeout is how long a missing node is expected to return.
+	ReconnectTimeout time.Duration
+}
+
+// stillOlder returns the next value of state.Older.
+func stillOlder(was map[string]time.Time, e Evidence) map[string]time.Time {
+	older := map[string]time.Time{}
+	for name, missing := range was {
+		if missing.IsZero() {
+			missing = e.Now
+		}
+		if e.Now.Sub(missing) < e.ReconnectTimeout {
+			older[name] = missing
+		}
+	}
+	for _, name := range e.Departed {
+		delete(older, name)
+	}
+	for _, m := range e.Members {
+		if m.Proves {
+			delete(older, m.Name)
+		} else {
+			older[m.Name] = time.Time{}
+		}
+	}
+	return older
 }
 
 // decide returns the next state, and the sorted names of the nodes that may need the exception.
@@ -62,12 +95,8 @@ func decide(s state, e Evidence) (next state, needing []string) {
 		return s, nil
 	}
 	next.Stage = s.Stage
-	for _, m := range e.Members {
-		if !m.Proves {
-			needing = append(needing, m.Name)
-		}
-	}
-	if len(needing) > 0 && !e.Forgeable {
+	next.Older = stillOlder(s.Older, e)
+	if len(next.Older) > 0 && !e.Forgeable {
 		next.Stage = excepting
 	}
 	for _, name := range s.Awaited {
@@ -76,7 +105,9 @@ func decide(s state, e Evidence) (next state, needing []string) {
 			next.Awaited = append(next.Awaited, name)
 		}
 	}
-	needing = slices.Compact(slices.Sorted(slices.Values(append(needing, next.Awaited...))))
+	needing = slices.AppendSeq(slices.Clone(next.Awaited), maps.Keys(next.Older))
+	slices.Sort(needing)
+	needing = slices.Compact(needing)
 
 	informed := slices.ContainsFunc(e.Members, func(m Member) bool { return m.LiveServer })
 	switch {

@@ -17,7 +17,7 @@ import (
 
 // File, in a node's directory, has its state:
 //
-//	{"version": 1, "stage": "excepting", "awaited": ["b"]}
+//	{"version": 1, "stage": "excepting", "awaited": ["b"], "older": {"web": "2027-01-04T12:00:00Z"}}
 //
 // It is replaced atomically. A node whose file is damaged is fresh, and so demands the proof.
 const File = "key-proof.json"
@@ -40,19 +40,40 @@ func load(dir string, signs []string) (s state, saved bool, err error) {
 	if err == nil {
 		s, err = parse(text)
 	}
-	exists := func(sign string) bool {
-		_, err := os.Stat(filepath.Join(dir, sign))
-		return err == nil
-	}
 	switch {
 	case err == nil:
 		return s, true, nil
 	case !errors.Is(err, fs.ErrNotExist):
 		return state{Stage: fresh}, false, fmt.Errorf("%s: %w", name, err)
-	case slices.ContainsFunc(signs, exists):
-		return state{Stage: excepting}, false, nil
 	}
-	return state{Stage: fresh}, false, nil
+	return initial(dir, signs), false, nil
+}
+
+// initial returns the state of a directory without File.
+func initial(dir string, signs []string) state {
+	exists := func(sign string) bool {
+		_, err := os.Stat(filepath.Join(dir, sign))
+		return err == nil
+	}
+	if dir != "" && slices.ContainsFunc(signs, exists) {
+		return state{Stage: excepting}
+	}
+	return state{Stage: fresh}
+}
+
+// remove deletes File durably, if it exists.
+func remove(dir string) error {
+	if dir == "" {
+		return nil
+	}
+	err := vfs.OS{}.Remove(filepath.Join(dir, File))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return vfs.OS{}.SyncDir(dir)
 }
 
 func parse(text []byte) (state, error) {

@@ -5,9 +5,11 @@ package keyproof
 
 import (
 	"context"
+	"maps"
 	"net"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 )
@@ -16,8 +18,9 @@ import (
 type Config struct {
 	// Challenge returns nil if the older node at the other end of a gossip connection has the key.
 	Challenge func(conn net.Conn, key []byte) error
-	// AcceptUnproven and DialUnproven make the proof optional in one direction, while a running cluster gets its first key.
-	AcceptUnproven, DialUnproven bool
+	// Optional means that no proof is required, while a running cluster gets its first key or goes back to an older release. Such
+	// a release would leave File outdated, so the node deletes it, and its next start is that of an upgraded node.
+	Optional bool
 	// Dir is the directory of File. If it is empty, every start is the node's first.
 	Dir string
 	// Signs are files in Dir, any of which shows that the node has run before.
@@ -51,7 +54,10 @@ func NewGuard(cfg Config) *Guard {
 func (g *Guard) load() {
 	g.loaded.Do(func() {
 		s, saved, err := load(g.Dir, g.Signs)
-		if err != nil {
+		if g.Optional {
+			s = initial(g.Dir, g.Signs)
+			saved = false
+		} else if err != nil {
 			g.Logger.Warn("cannot read whether older nodes are exempt from proving the gossip key: this node decides again, as a new one does", "error", err)
 		}
 		g.mu.Lock()
@@ -74,12 +80,18 @@ func (g *Guard) stage() stage {
 }
 
 // Begin creates File if it is missing. A node calls it before it creates any of the Signs, or its next start would take it for an
-// upgraded one. servers are those that it knows.
-func (g *Guard) Begin(servers []string) error {
+// upgraded one. servers are those that it knows, and members those that gossip had before this start.
+func (g *Guard) Begin(servers, members []string) error {
 	g.load()
 	g.mu.Lock()
 	if g.mu.saved.Stage == "" {
 		g.mu.state.Awaited = servers
+	}
+	if g.mu.saved.Stage == "" && g.mu.state.Stage == excepting {
+		g.mu.state.Older = map[string]time.Time{}
+		for _, name := range members {
+			g.mu.state.Older[name] = time.Time{}
+		}
 	}
 	g.mu.Unlock()
 	return g.Save()
@@ -88,10 +100,13 @@ func (g *Guard) Begin(servers []string) error {
 // Save writes File if the state has changed. It waits for as long as the disk does, and must not be called concurrently.
 func (g *Guard) Save() error {
 	g.load()
+	if g.Optional {
+		return remove(g.Dir)
+	}
 	g.mu.Lock()
 	s, saved := g.mu.state, g.mu.saved
 	g.mu.Unlock()
-	if s.Stage == saved.Stage && slices.Equal(s.Awaited, saved.Awaited) {
+	if s.Stage == saved.Stage && slices.Equal(s.Awaited, saved.Awaited) && maps.EqualFunc(s.Older, saved.Older, time.Time.Equal) {
 		return nil
 	}
 	if err := save(g.Dir, s); err != nil {
@@ -117,6 +132,17 @@ func (g *Guard) FoundOlder() {
 	if g.mu.state.Stage == fresh {
 		g.setLocked(state{Stage: excepting, Awaited: g.mu.state.Awaited})
 	}
+}
+
+// Forget stops waiting for a member that has been missing since the start, and reports whether the node did wait for it.
+func (g *Guard) Forget(name string) bool {
+	g.load()
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	_, waited := g.mu.state.Older[name]
+	g.mu.state.Older = maps.Clone(g.mu.state.Older) // Save may be reading it
+	delete(g.mu.state.Older, name)
+	return waited
 }
 
 // Review starts or ends the exception if the evidence calls for that.

@@ -130,7 +130,7 @@ func (m *Mux) introduce(conn net.Conn, clusterID string, to Peer, r Route, id li
 		}
 		if refusal(class) == byOtherNode {
 			if detail, _ := rest.ReadByte(); detail == forLackOfKey { // otherwise the connection is closed
-				return nil, errKeyRequired
+				return nil, m.lackOfKey()
 			}
 		}
 		if p.process != nil {

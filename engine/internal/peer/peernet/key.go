@@ -21,7 +21,8 @@ import (
 
 // Without certificates, a node that has a gossip key starts every connection with the handshake of package keyproof, and the
 // preamble follows inside it. An older node refuses that handshake. If the keyproof.Guard permits it, the caller then connects
-// again and starts with the preamble, as older callers do.
+// again and starts with the preamble, as older callers do. The same applies to two nodes with different keys, which older
+// releases let replicate.
 
 // ErrKey is the ErrOtherNode of two nodes that cannot prove a common gossip key.
 var ErrKey = fmt.Errorf("%w: no common gossip key was proved", ErrOtherNode)
@@ -75,7 +76,7 @@ func (m *Mux) checkKey(raw net.Conn) (net.Conn, error) {
 	switch {
 	case keyproof.StartsHandshake(first[0]):
 		return m.acceptProof(conn)
-	case m.guard.AcceptUnproven:
+	case m.guard.Optional:
 		return conn, nil
 	case m.guard.Excepts():
 		return m.except(conn)
@@ -132,22 +133,22 @@ func (m *Mux) connectWithKey(ctx context.Context, connect connectFunc, address s
 		return conn, nil
 	}
 	_ = raw.Close() // the handshake's error is returned
-	if declinesProof(err) && ctx.Err() == nil {
-		if m.guard.MayExcept() && m.challengeOlder(ctx, connect, address) == nil {
-			m.guard.FoundOlder()
+	declined := declinesProof(err) && ctx.Err() == nil
+	if declined && m.guard.MayExcept() && m.challengeOlder(ctx, connect, address) == nil {
+		m.guard.FoundOlder()
+	}
+	otherKey := errors.Is(err, keyproof.ErrOtherKey)
+	if (declined || otherKey) && (m.guard.Optional || m.guard.Excepts()) {
+		if otherKey {
+			m.logOtherKey(address)
 		}
-		if m.guard.DialUnproven {
-			return connect(ctx, address)
-		}
-		if m.guard.Excepts() {
-			return m.connectToOlder(ctx, connect, address)
-		}
+		return m.connectUnproven(ctx, connect, address)
 	}
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	switch {
 	case notTLS:
 		err = errUnprovenPeer
-	case errors.Is(err, keyproof.ErrOtherKey):
+	case otherKey:
 		err = errOtherKey
 	case enrollproto.IsBusy(err):
 		err = ErrBusy
@@ -190,10 +191,10 @@ func declinesProof(err error) bool {
 	return notTLS || errors.Is(err, io.EOF) || broken && !isTimeout(err) && !enrollproto.IsBusy(err)
 }
 
-func (m *Mux) connectToOlder(ctx context.Context, connect connectFunc, address string) (net.Conn, error) {
+func (m *Mux) connectUnproven(ctx context.Context, connect connectFunc, address string) (net.Conn, error) {
 	conn, err := connect(ctx, address)
-	if err != nil {
-		return nil, err
+	if err != nil || m.guard.Optional {
+		return conn, err
 	}
 	return m.except(conn)
 }
@@ -237,6 +238,24 @@ func (m *Mux) challengeOlder(ctx context.Context, connect connectFunc, address s
 		return err
 	}
 	return ask(KindGossip, challenge)
+}
+
+// lackOfKey explains why another node has refused a connection without a proof.
+func (m *Mux) lackOfKey() error {
+	if m.guard != nil { // the proof was tried first
+		return errOtherKey
+	}
+	return errKeyRequired
+}
+
+// logOtherKey logs at a bounded rate that a node is used although it has another key.
+func (m *Mux) logOtherKey(address string) {
+	m.mu.Lock()
+	shouldLog := m.shouldLogLocked("other key: " + address)
+	m.mu.Unlock()
+	if shouldLog {
+		m.log.Warn("connecting without a proof to a node that has another gossip key", "address", address, "next", "Set the same encrypt on all nodes")
+	}
 }
 
 // logKeyRefusal logs an error of a dial at a bounded rate, if it is an ErrKey. Most callers retry silently.

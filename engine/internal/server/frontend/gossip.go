@@ -102,6 +102,7 @@ func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string
 		Node: o.Node, Address: o.AdvertiseAddress, Tags: tags, Trust: f.trust(role, signs), Key: g.Key, Dir: dir, Rejoin: g.RejoinAfterLeave,
 		JoinEvery: g.JoinEvery, ReconnectTimeout: g.ReconnectTimeout, Probe: g.Probe, Logger: f.log.Named("gossip"),
 		Socket: f.listenDatagrams(), Recheck: f.mux.Recheck, AcceptUnencrypted: g.AcceptUnencrypted, SendUnencrypted: g.SendUnencrypted,
+		Forget: f.forget,
 		Dial: func(ctx context.Context, name, address string) (net.Conn, error) {
 			return f.mux.Dial(ctx, peernet.Peer{ID: name, Addr: address}, route)
 		},

@@ -35,7 +35,7 @@ func (f *Frontend) withKey(o peernet.Options) peernet.Options {
 		return o
 	}
 	f.guard = keyproof.NewGuard(keyproof.Config{
-		Challenge: gossip.Challenge, AcceptUnproven: g.AcceptUnencrypted, DialUnproven: g.AcceptUnencrypted || g.SendUnencrypted,
+		Challenge: gossip.Challenge, Optional: g.AcceptUnencrypted,
 		Dir: f.opts.StateDir, Signs: []string{"raft", gossip.MemoryFile}, Logger: f.log.Named("server"),
 	})
 	o.Guard = f.guard
@@ -74,7 +74,7 @@ func (f *Frontend) BeginKeyProof(servers []contract.Server) {
 		return
 	}
 	_, _ = f.gossipKeys() // so that no handshake waits for the disk; each reports the error
-	if err := f.guard.Begin(namesOf(servers)); err != nil {
+	if err := f.guard.Begin(namesOf(servers), gossip.RememberedNames(f.opts.StateDir)); err != nil {
 		f.log.Warn(exceptionNotSaved, "error", err)
 	}
 }
@@ -98,7 +98,8 @@ func (f *Frontend) reviewException(pool *gossip.Pool, servers func() []contract.
 				continue
 			}
 			f.guard.Review(keyproof.Evidence{
-				Now: time.Now(), Members: provers(pool.Members()), Forgeable: f.opts.Gossip.AcceptUnencrypted, Servers: namesOf(servers()), Settle: pool.SettleTime(),
+				Now: time.Now(), Members: provers(pool.Members()), Departed: f.departed(pool), Servers: namesOf(servers()),
+				Forgeable: f.opts.Gossip.AcceptUnencrypted, Settle: pool.SettleTime(), ReconnectTimeout: pool.ReconnectTimeout(),
 			})
 		}
 	}()
@@ -116,6 +117,25 @@ func (f *Frontend) reviewException(pool *gossip.Pool, servers func() []contract.
 		}
 	}()
 }
+
+// departed returns the nodes that have left, and those in need of the exception that gossip has removed.
+func (f *Frontend) departed(pool *gossip.Pool) (names []string) {
+	for _, m := range pool.Members() {
+		if m.Status == gossip.Left {
+			names = append(names, m.Name)
+		}
+	}
+	needing, _ := f.guard.Exception()
+	for _, name := range needing {
+		if pool.Reaped(name) {
+			names = append(names, name)
+		}
+	}
+	return names
+}
+
+// forget is gossip.Config.Forget.
+func (f *Frontend) forget(name string) bool { return f.guard != nil && f.guard.Forget(name) }
 
 func provers(members []gossip.Member) (all []keyproof.Member) {
 	for _, m := range members {
@@ -137,9 +157,9 @@ func (f *Frontend) keyProblem() *api.Problem {
 	const what = "the server port does not require the gossip key"
 	needing, excepts := f.guard.Exception()
 	switch {
-	case f.guard.AcceptUnproven || f.guard.DialUnproven:
+	case f.guard.Optional:
 		return &api.Problem{
-			Kind: string(health.Weak), What: what, Why: "encrypt_verify_incoming or encrypt_verify_outgoing is false",
+			Kind: string(health.Weak), What: what, Why: "encrypt_verify_incoming is false",
 			Next: "Once all nodes have the key, remove encrypt_verify_outgoing on all of them, and then encrypt_verify_incoming",
 		}
 	case !excepts:
@@ -156,7 +176,7 @@ func (f *Frontend) keyProblem() *api.Problem {
 	}
 	return health.About(api.Problem{
 		Kind: string(health.LenientDefault), What: what + " yet, because some nodes may be unable to prove it",
-		Next: "Upgrade and start these nodes, with the key. Remove one that will not return with holdfast force-leave -prune",
+		Next: "Upgrade and start these nodes, with the same key as this one. If one will not return, run holdfast force-leave -prune on the nodes that report it",
 	}, older...)
 }
 
@@ -175,7 +195,7 @@ func (f *Frontend) requiresKey() bool {
 		return false
 	}
 	_, excepts := f.guard.Exception()
-	return !excepts && !f.guard.AcceptUnproven
+	return !excepts && !f.guard.Optional
 }
 
 // ACLProblem reports ACLs that the server port lets anyone bypass, or returns nil.
