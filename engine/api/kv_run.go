@@ -21,6 +21,8 @@ type KVRunPart struct {
 // node count. If the caller may not write all keys, it has only the widest folder around the request that the caller may write.
 type KVRun struct {
 	KVRunPart
+	// Change has its first and last index, also if it has no Undo.
+	Change ChangeID
 	// Selected is the part that the request is about. It is nil if that is the whole run.
 	Selected   *KVRunPart `json:",omitempty"`
 	Start, End time.Time

@@ -25,8 +25,7 @@ type RunQuery struct {
 	Limit int
 }
 
-// Runs returns the latest runs that have selected changes, the latest first. They are ordered by the first such change, so a client
-// that never pauses does not stay on top. The results have no partition.
+// Runs returns the latest runs that have selected changes, the latest first. The results have no partition.
 func (h History) Runs(q RunQuery, pace Pace) (runs []api.KVRun, more bool) {
 	runs = []api.KVRun{}
 	all := h.selectRuns(q, pace)
@@ -107,8 +106,17 @@ func (h History) selectRuns(q RunQuery, pace Pace) []runRecords {
 		runs[i].selectPart(q, pace)
 	}
 	runs = slices.DeleteFunc(runs, func(s runRecords) bool { return s.partSum.Size.Requests == 0 })
-	slices.SortFunc(runs, func(a, b runRecords) int { return cmp.Compare(b.partSum.Change.First, a.partSum.Change.First) })
+	slices.SortFunc(runs, func(a, b runRecords) int { return cmp.Compare(b.position(q), a.position(q)) })
 	return runs
+}
+
+// position orders runs by their last selected change. A client that never pauses would always be the latest, so its writes count
+// from the first.
+func (s *runRecords) position(q RunQuery) uint64 {
+	if s.cut && !q.Deletions {
+		return s.partSum.Change.First
+	}
+	return s.partSum.Change.Last
 }
 
 // runsAround returns the runs within a scope that contain some records, and others of the same writers.
@@ -190,6 +198,9 @@ func (s *runRecords) selectPart(q RunQuery, pace Pace) {
 		s.part = slices.DeleteFunc(s.part, func(r *undo.Record) bool { return r.Index < span.First || r.Index > span.Last })
 		sweeps := slices.ContainsFunc(deletions, func(r *undo.Record) bool { return r.Sweep != nil })
 		byName = span.First < span.Last && len(deletions) < len(s.part) && !sweeps
+		if sweeps { // an undo can omit the writes only among deletions by name
+			s.part = afterLastWrite(s.part)
+		}
 	}
 	if byName {
 		s.part = deletions
@@ -198,10 +209,22 @@ func (s *runRecords) selectPart(q RunQuery, pace Pace) {
 	s.partSum.Change.Deletions = byName
 }
 
+// afterLastWrite returns the records of the commands that follow the last write, and at least those of the last command.
+func afterLastWrite(records []*undo.Record) []*undo.Record {
+	var from uint64
+	for _, r := range records {
+		if !deletedByClient(r) {
+			from = min(r.Index+1, records[len(records)-1].Index)
+		}
+	}
+	return slices.DeleteFunc(records, func(r *undo.Record) bool { return r.Index < from })
+}
+
 func (h History) report(s *runRecords, keys, scope KeySpan, pace Pace) api.KVRun {
 	address, _ := s.Author.Address.MarshalText() // it cannot fail, and is empty without an address
 	out := api.KVRun{
-		KVRunPart: h.reportPart(&s.Run, s.records, scope, pace), Start: s.Start, End: s.End, Cut: s.cut, Incomplete: h.mayLackChanges(&s.Run),
+		KVRunPart: h.reportPart(&s.Run, s.records, scope, pace), Change: s.Change,
+		Start: s.Start, End: s.End, Cut: s.cut, Incomplete: h.mayLackChanges(&s.Run),
 		Accessor: s.Author.Accessor, Description: s.Author.Description, Node: s.Author.Node, Address: string(address),
 	}
 	if s.partSum.Size == s.Size {

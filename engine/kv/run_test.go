@@ -136,8 +136,43 @@ func TestPartsOfARun(t *testing.T) {
 			t.Errorf("got  %s\nwant %s", text, want)
 		}
 	}
-	if got := r.runs(RunQuery{Keys: b, Scope: b, Accessor: "owner"}); len(got) != 1 || got[0].Undo != nil {
+	if got := r.runs(RunQuery{Keys: b, Scope: b, Accessor: "owner"}); len(got) != 1 || got[0].Undo != nil || got[0].Change.IsZero() {
 		t.Errorf("the run whose key was overwritten is %+v", got)
+	}
+}
+
+func TestUndoOfRecursiveDeletionsKeepsAWriteBetweenThem(t *testing.T) {
+	r := newRunRecording(t, 1<<20)
+	for _, key := range []string{"app/a/1", "app/b/1", "app/c"} {
+		r.as("owner", OpPut, key)
+	}
+	r.as("ci", OpDeleteTree, "app/a/")
+	r.as("ci", OpPut, "app/x")
+	want := api.ChangeID{First: r.as("ci", OpDeleteTree, "app/b/"), Last: r.as("ci", OpDelete, "app/c")}
+	app := KeySpan{Key: "app/", Prefix: true}
+	if got, ok := r.History().LatestDeletion(app, Unpaced); !ok || got.Change != want {
+		t.Errorf("the latest deletion is %v (%t), want %v", got.Change, ok, want)
+	}
+	if got := r.runs(RunQuery{Keys: app, Scope: allKeys, Deletions: true})[0].Selected; got == nil || got.Undo.Change != want {
+		t.Errorf("the selected part is %+v, want %v", got, want)
+	}
+}
+
+func TestLatestRunHasTheLastChange(t *testing.T) {
+	r := newRunRecording(t, 1<<20)
+	for _, key := range []string{"a", "b", "c"} {
+		r.as("owner", OpPut, key)
+	}
+	first := r.as("ci", OpDelete, "a")
+	r.as("operator", OpDelete, "b")
+	want := api.ChangeID{First: first, Last: r.as("ci", OpDelete, "c")}
+	if got, ok := r.History().LatestDeletion(allKeys, Unpaced); !ok || got.Change != want {
+		t.Errorf("the latest deletion is %v (%t), want %v", got.Change, ok, want)
+	}
+	for _, deletions := range []bool{false, true} {
+		if got := r.runs(RunQuery{Keys: allKeys, Scope: allKeys, Deletions: deletions})[0]; got.Change != want {
+			t.Errorf("with deletions %t, the latest run is %+v", deletions, got)
+		}
 	}
 }
 

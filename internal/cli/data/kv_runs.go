@@ -37,7 +37,7 @@ func (o *kvHistory) printUndos(out io.Writer, r *api.KVRun) {
 	}
 	switch {
 	case part != nil && o.query.Deletions && part.Undo == nil:
-		fmt.Fprintln(out, "    The deleted keys exist again. Without -deletions, this command shows the undo of the whole run.")
+		fmt.Fprintln(out, "    The keys of its latest deletions exist again. Without -deletions, this command shows the undo of the whole run.")
 	case part != nil && o.query.Deletions:
 	case r.Undo == nil:
 		fmt.Fprintln(out, "    All its keys have changed since.")
@@ -46,20 +46,16 @@ func (o *kvHistory) printUndos(out io.Writer, r *api.KVRun) {
 	}
 }
 
-// printUndoOfAll prints the one undo of several runs of a token, within the requested keys.
+// printUndoOfAll prints the one undo of several runs of a token, within the requested keys. It includes the runs that have no undo
+// of their own, because a later one of the token may have overwritten their keys.
 func (o *kvHistory) printUndoOfAll(out io.Writer, h *api.KVHistory) {
-	all := api.KVUndo{KVKeys: o.query.KVKeys}
-	runs := 0
-	for i := range h.Runs { // the latest first
-		r := &h.Runs[i]
-		if r.Undo != nil {
-			all.Change = api.ChangeID{First: r.Undo.Change.First, Last: max(all.Change.Last, r.Undo.Change.Last)}
-			runs++
-		}
+	revertible := slices.ContainsFunc(h.Runs, func(r api.KVRun) bool { return r.Undo != nil })
+	if len(h.Runs) < 2 || !revertible || !h.CanUndo || o.query.Accessor == "" || o.query.Deletions {
+		return
 	}
-	if runs > 1 && h.CanUndo && o.query.Accessor != "" && !o.query.Deletions {
-		fmt.Fprintf(out, "To undo all these runs: %s\n", undoCommand(all))
-	}
+	latest, oldest := &h.Runs[0], &h.Runs[len(h.Runs)-1]
+	all := api.ChangeID{First: oldest.Change.First, Last: latest.Change.Last}
+	fmt.Fprintf(out, "To undo all these runs: %s\n", undoCommand(api.KVUndo{Change: all, KVKeys: o.query.KVKeys}))
 }
 
 func caveatsOf(r *api.KVRun) (all []string) {
