@@ -87,6 +87,9 @@ func (in *inbox) add(partition string, entry feature.Entry, notices []kv.Notice)
 	}
 	for i := range notices {
 		n := entryNotice{notices[i], partition, entry, i}
+		if completesRevival(&n.Notice) {
+			continue
+		}
 		if n.ByKey {
 			in.mu.runs.addDeletion(&n)
 			if n.Count == 1 {

@@ -26,6 +26,8 @@ const (
 	actionBurst      = "kv.delete_burst"
 	actionRun        = "kv.write_run"
 	actionsOfTokens  = "acl.token."
+	// actionsOfMarker are those of the row that marks the initial management token as created.
+	actionsOfMarker = "acl.initial-management."
 )
 
 // AuthorOf returns an author as events have it, or nil.
@@ -197,5 +199,13 @@ func describeACL(e *api.TimelineEvent, n *kv.Notice) {
 		e.Summary = fmt.Sprintf("the %s %s was %sd", noun, id, verb)
 	default:
 		e.Summary = fmt.Sprintf("the %s %s (%q) was %sd", noun, id, label, verb)
+	}
+	hideInitialHash(e)
+}
+
+// hideInitialHash removes the ID from an event of the initial management token's marker, because it is an unsalted hash of the secret.
+func hideInitialHash(e *api.TimelineEvent) {
+	if verb, isMarker := strings.CutPrefix(e.Action, actionsOfMarker); isMarker {
+		e.Subject, e.Summary = "", fmt.Sprintf("the record of the initial management token was %sd", verb)
 	}
 }

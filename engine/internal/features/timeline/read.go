@@ -41,6 +41,7 @@ func (t *Timeline) Read(ctx context.Context, q api.TimelineQuery, visible func(*
 		if e.Kind == api.TimelineSettings { // earlier releases have recorded secrets
 			e.Subject, e.Summary = t.cfg.HideSecrets(e.Subject), t.cfg.HideSecrets(e.Summary)
 		}
+		hideInitialHash(&e)                                              // 0.5.0 has recorded it
 		if matches(&q, &e) && visible(&e) && q.SelectsAuthor(e.Author) { // visible may remove the author
 			out.Events = append(out.Events, e)
 		}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrestore"
 )
 
@@ -33,11 +34,16 @@ func restoreCommand(prefix string, row []byte) string {
 
 func commandFor[T aclrestore.Object](row []byte) string {
 	var object T
-	provisional := bytes.HasSuffix(row, []byte(" "))        // the first of the two writes that revive an object
-	if provisional || json.Unmarshal(row, &object) != nil { // a new object has no former row
+	if json.Unmarshal(row, &object) != nil { // a new object has no former row
 		return ""
 	}
 	return aclrestore.Command(object)
+}
+
+// completesRevival reports whether a notice is of the second of the two writes that revive an object, which is no change of its own.
+// The first leaves a space after the JSON.
+func completesRevival(n *kv.Notice) bool {
+	return n.Kind == api.TimelineACL && !n.Removed && bytes.HasSuffix(n.Former(), []byte(" "))
 }
 
 // trimRestores removes the commands from the oldest events until the others fit. The events stay.

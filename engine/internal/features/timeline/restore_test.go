@@ -51,6 +51,17 @@ func TestRestoreHasNoSecret(t *testing.T) {
 	}
 }
 
+func TestRevivalIsOneEvent(t *testing.T) {
+	s := newServer(t, "", nil)
+	write := func(text string) kv.TxnOp {
+		return kv.ACL.Set(&kv.Object{Name: acl.PolicyPrefix + "p", JSON: []byte(text)})
+	}
+	s.must(kv.ChangeObjects(write(`{"Name":"p"} `), write(`{"Name":"p"}`)))
+	if events := s.read(api.TimelineACL).Events; len(events) != 1 || events[0].Action != "acl.policy.create" {
+		t.Errorf("the events are %+v", events)
+	}
+}
+
 // A server of 0.5.0 derives the same event without the command, and may send it first.
 func TestOlderServerDoesNotEraseARestore(t *testing.T) {
 	without := record{TimelineEvent: api.TimelineEvent{ID: "e", Kind: api.TimelineACL}}
