@@ -93,11 +93,13 @@ func TestLeakedToken(t *testing.T) {
 	ops.run("for n in 1 2 3; do holdfast kv put -token-file app.token app/$n right; done")
 
 	ops.run("holdfast kv put -token-file leaked.token app/1 wrong")
-	ops.run("holdfast kv delete -token-file leaked.token app/2")
 	ops.run("sleep 6") // the pause that ends a run
+	ops.run("holdfast kv put -token-file leaked.token app/1 worse")
+	ops.run("holdfast kv delete -token-file leaked.token app/2")
 	ops.run("holdfast kv put -token-file leaked.token other/planted wrong")
 	ops.run("holdfast kv put -token-file app.token app/3 newer")
 	ops.run("holdfast acl policy delete -token-file leaked.token -name app -auto-approve")
+	ops.run(`holdfast acl policy create -token-file leaked.token -name planted -rules 'acl = "write"'`)
 
 	ops.follow(findLeak)
 	capture(t, ops.follow(traceLeak), `the policy "app" was deleted`)
@@ -106,6 +108,8 @@ func TestLeakedToken(t *testing.T) {
 	ops.answer = ""
 	ops.until("! holdfast kv get -token-file leaked.token app/1")
 	found := ops.follow(traceLeak)
+	ops.run("holdfast acl policy delete -auto-approve -name " + capture(t, found, `the policy "(.*)" was created`))
+	ops.fails("holdfast acl policy read -name planted")
 	ops.run(capture(t, found, `holdfast acl policy restore .*`))
 	ops.run(capture(t, found, `(holdfast kv undo .*)\s*\z`) + " -auto-approve")
 	ops.expect("holdfast kv get -recurse ''", "app/1:right\napp/2:right\napp/3:newer")

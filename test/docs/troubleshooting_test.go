@@ -52,10 +52,11 @@ func TestTroubleshooting(t *testing.T) {
 
 	accessor := ops.run("holdfast acl token read -self -json -token-file app.token | jq -r .AccessorID")
 	ops.run("holdfast kv put -token-file app.token app/greeting hello")
-	ops.run("holdfast kv put -token-file app.token app/greeting wrong")
+	ops.run(`echo '[{"key": "app/greeting", "value": "YmFk"}, {"key": "app/new", "value": "bmV3"}]' | holdfast kv import -token-file app.token -`)
 	ops.diagnose(findOverwrite, "set +"+accessor)
-	ops.run(capture(t, ops.run("holdfast kv history app/greeting 2>&1"), advisedUndo))
+	ops.run(capture(t, ops.run("holdfast kv history app/greeting 2>&1"), `To undo only .*: (holdfast kv undo .*)`))
 	ops.expect("holdfast kv get app/greeting", "hello")
+	ops.expect("holdfast kv get app/new", "new")
 	ops.run("holdfast kv delete -token-file app.token -recurse -auto-approve app/")
 	ops.diagnose(findDeletion, "delete-tree +"+accessor)
 	ops.run("holdfast acl token read -accessor-id " + accessor)
