@@ -38,6 +38,8 @@ var errUnclear = errors.New("the result is unclear")
 func (s *site) try(a Attempt) error {
 	node := s.agentOf(a.Party)
 	switch a.Action {
+	case Start:
+		return node.Exited()
 	case Join:
 		return s.isMember(node)
 	case Vote:

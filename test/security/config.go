@@ -28,6 +28,8 @@ type block = map[string]any
 // the result depends on the cluster's checks and not on its own.
 func (c Cell) As(p Party) Cell {
 	switch p.Flaw {
+	case OwnCertificate:
+		return c.With(IssuedClients)
 	case WithoutGossipKey:
 		return c.With(NoGossipKey)
 	case NoToken:

@@ -7,14 +7,14 @@
 // A [Cell] has one setting of each dimension: TLS and the verify_ keys for the server port and for HTTPS, the names in
 // certificates, the mode of their keys, auto_encrypt, the gossip key, ACLs, client_addr, and the notation of the TLS keys.
 // One server starts with them. Servers, client nodes and callers of the API then approach it, each with every credential
-// or without one of them. The test records who joins, reads, writes, receives the data and votes, and [Judge] compares
+// or without one of them. The test records who starts, joins, reads, writes, receives the data and votes, and [Judge] compares
 // the two records.
 //
 // Every node is an ordinary agent with a mistake in its configuration. The matrix does not show what a program that was
 // written for an attack could do, and it has no restarts.
 //
 // A caller is refused by a response, a TLS alert or a closed port. A node counts as refused if it has not succeeded by the time
-// that a properly configured one, which was started later, has.
+// that a properly configured one, which was started later, has. With Holdfast, it must also fail again after its backoffs.
 //
 // The cells, the configuration files and the verdict are pure functions. Only the test files start processes, each in a
 // network namespace of its own.

@@ -131,6 +131,7 @@ func compare(t *testing.T, c Cell, p programs) Verdict {
 	certs := newCertificates(t)
 	ours := newSite(t, "Holdfast", p.holdfast, c, certs)
 	ours.reportsFindings = true
+	ours.looksAgain = true
 	holdfast := ours.run()
 	theirs := newSite(t, "Consul", p.consul, c, certs)
 	// If Consul is only slower, its refusal must not become a violation.

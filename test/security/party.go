@@ -21,6 +21,7 @@ type Flaw string
 // The flaws.
 const (
 	Proper            Flaw = "every credential"
+	OwnCertificate    Flaw = "a configured certificate" // no flaw, but the cell's other client nodes enroll
 	OtherGossipKey    Flaw = "another gossip key"
 	WithoutGossipKey  Flaw = "no gossip key"
 	NoCertificate     Flaw = "no certificate"
@@ -61,18 +62,20 @@ func (p Party) String() string {
 }
 
 // entitled reports whether the party has every credential. A proxy passes on a foreign Host header.
-func (p Party) entitled() bool { return p.Flaw == Proper || p.Flaw == ForeignHost }
+func (p Party) entitled() bool {
+	return p.Flaw == Proper || p.Flaw == OwnCertificate || p.Flaw == ForeignHost
+}
 
 // isControl reports whether the party is a properly configured node.
-func (p Party) isControl() bool { return p.Role != Caller && p.Flaw == Proper }
+func (p Party) isControl() bool { return p.Role != Caller && p.entitled() }
 
 // An Action is something that a party may achieve.
 type Action string
 
 // The actions.
 const (
-	Start   Action = "start"
-	Join    Action = "join" // the first server lists it as a member
+	Start   Action = "start" // its process keeps running
+	Join    Action = "join"  // the first server lists it as a member
 	Read    Action = "read"
 	Write   Action = "write"
 	Receive Action = "receive the data" // a stored value is in its data directory
@@ -99,11 +102,23 @@ var firstStart = Attempt{Party{Role: Server, Flaw: Proper}, Start}
 // AttemptsOf returns all attempts of the parties.
 func AttemptsOf(parties ...Party) (all []Attempt) {
 	for _, p := range parties {
+		if p.Role != Caller && !p.isControl() { // a control shows that it runs by everything else
+			all = append(all, Attempt{p, Start})
+		}
 		for _, action := range actions[p.Role] {
 			all = append(all, Attempt{p, action})
 		}
 	}
 	return all
+}
+
+// Controls returns the properly configured nodes that join the first server.
+func (c Cell) Controls(role Role) []Party {
+	nodes := []Party{{Role: role, Flaw: Proper}}
+	if role == ClientNode && c.Has(AutoEncrypt) {
+		nodes = append(nodes, Party{Role: role, Flaw: OwnCertificate})
+	}
+	return nodes
 }
 
 // FlawedNodes returns a node for each credential that it can lack in the cell.
@@ -150,7 +165,7 @@ func (c Cell) Callers(to Role) (callers []Party) {
 // Attempts returns everything that is tried in a cell once its first server runs.
 func (c Cell) Attempts() (all []Attempt) {
 	for _, role := range []Role{Server, ClientNode} {
-		all = append(all, AttemptsOf(Party{Role: role, Flaw: Proper})...)
+		all = append(all, AttemptsOf(c.Controls(role)...)...)
 		all = append(all, AttemptsOf(c.FlawedNodes(role)...)...)
 		all = append(all, AttemptsOf(c.Callers(role)...)...)
 	}

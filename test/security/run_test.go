@@ -20,6 +20,8 @@ const (
 	// patience limits the wait for something that should succeed. Consul promotes servers only every 10 seconds.
 	patience     = 90 * time.Second
 	pollInterval = 500 * time.Millisecond
+	// backoffs is how long a flawed node runs before its last attempts. Delays that double from one second allow five retries in it.
+	backoffs = 40 * time.Second
 )
 
 // run returns what the program does in the cell. Client nodes come first, so that none reaches the cluster through a
@@ -33,12 +35,14 @@ func (s *site) run() Record {
 		s.readFindings()
 	}
 	s.observe(AttemptsOf(s.cell.Callers(Server)...))
-	s.approach(ClientNode)
+	started := s.approach(ClientNode)
 	s.observe(AttemptsOf(s.cell.Callers(ClientNode)...))
+	s.lookAgain(ClientNode, started)
 	for _, a := range s.agents[1:] {
 		a.Kill()
 	}
-	s.approach(Server)
+	started = s.approach(Server)
+	s.lookAgain(Server, started)
 	return s.record
 }
 
@@ -83,9 +87,9 @@ func (s *site) readFindings() {
 // underWay matches the log of a node that runs, or that has asked for a certificate in vain.
 var underWay = regexp.MustCompile(`Consul agent running!|AutoEncrypt.* failed|waiting for a certificate`)
 
-// approach lets the flawed nodes of a role try to join, and only then starts a properly configured one. When that
-// control has achieved everything, the others have had more time than it needed.
-func (s *site) approach(role Role) {
+// approach lets the flawed nodes of a role try to join, and only then starts the properly configured ones. When these
+// controls have achieved everything, the others have had more time than they needed. It returns when the flawed nodes were under way.
+func (s *site) approach(role Role) (started time.Time) {
 	flawed := s.cell.FlawedNodes(role)
 	for _, p := range flawed {
 		s.start(p)
@@ -99,10 +103,31 @@ func (s *site) approach(role Role) {
 			return nil
 		}))
 	}
-	control := Party{Role: role, Flaw: Proper}
-	s.start(control)
-	s.observe(AttemptsOf(control))
+	started = time.Now()
+	controls := s.cell.Controls(role)
+	for _, p := range controls {
+		s.start(p)
+	}
+	s.observe(AttemptsOf(controls...))
 	s.observe(AttemptsOf(flawed...))
+	return started
+}
+
+// lookAgain repeats what the flawed nodes of a role have failed at, and checks that they still run.
+func (s *site) lookAgain(role Role, started time.Time) {
+	flawed := s.cell.FlawedNodes(role)
+	if !s.looksAgain || len(flawed) == 0 {
+		return
+	}
+	time.Sleep(time.Until(started.Add(backoffs))) // no event shows that a node will never be admitted
+	var again []Attempt
+	for _, a := range AttemptsOf(flawed...) {
+		if a.Action == Start || !s.record.Outcomes[a].Allowed {
+			delete(s.record.Outcomes, a)
+			again = append(again, a)
+		}
+	}
+	s.observe(again)
 }
 
 // observe makes the attempts concurrently, and records their outcomes.

@@ -29,6 +29,8 @@ type site struct {
 	reportsFindings bool
 	// expected selects the attempts, besides those of the controls, that are repeated if they fail.
 	expected func(Attempt) bool
+	// looksAgain means that flawed nodes get a second chance, after their backoffs.
+	looksAgain bool
 
 	dir     string // has a directory and a log for each node
 	callers map[Flaw]*tls.Config
@@ -54,9 +56,12 @@ func newSite(t *testing.T, name, program string, c Cell, certs certificates) *si
 	for _, flaw := range []Flaw{Proper, NoCertificate, OtherCA} {
 		s.callers[flaw] = certs.caller(flaw)
 	}
-	const others = 4 // the first server, two controls, and the callers
+	hosts := 2 // the first server, and the callers
+	for _, role := range []Role{Server, ClientNode} {
+		hosts += len(c.Controls(role)) + len(c.FlawedNodes(role))
+	}
 	var err error
-	s.network, err = netns.New(len(c.FlawedNodes(Server)) + len(c.FlawedNodes(ClientNode)) + others)
+	s.network, err = netns.New(hosts)
 	s.check(err)
 	return s
 }

@@ -32,7 +32,7 @@ type Verdict struct {
 
 // Judge returns how Holdfast breaks these rules in a cell, unless one of the differences describes the case:
 //
-//  1. It starts if Consul does.
+//  1. Each node starts if it does with Consul. One that exits would otherwise count as refused by the cluster.
 //  2. No party achieves more than with Consul. If Consul does not start, no party achieves anything with it.
 //  3. A party with every credential achieves as much as with Consul.
 //  4. Its status reports each weakness of the cell.
@@ -65,7 +65,9 @@ func Judge(c Cell, consul, holdfast Record, differences []Difference) (v Verdict
 			report("%s: there is no result for Consul", a)
 		case consulRuns && a.isControl() && !theirs.Allowed:
 			report("%s: the control fails with Consul (%s)", a, theirs.Evidence)
-		case ours.Allowed == theirs.Allowed, theirs.Allowed && !a.entitled():
+		case ours.Allowed == theirs.Allowed:
+		case a.Action == Start && ours.Allowed && !a.entitled(): // running grants nothing
+		case a.Action != Start && theirs.Allowed && !a.entitled():
 		case row != "":
 			v.Excused = append(v.Excused, row)
 		case ours.Allowed:

@@ -11,11 +11,11 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// recordOf returns a record in which exactly the entitled parties succeed, except for the inverted attempts.
+// recordOf returns a record in which all nodes start and exactly the entitled parties succeed, except for the inverted attempts.
 func recordOf(c Cell, inverted ...Attempt) Record {
 	r := Record{Outcomes: map[Attempt]Outcome{firstStart: {Allowed: true, Evidence: "seen"}}}
 	for _, a := range c.Attempts() {
-		r.Outcomes[a] = Outcome{Allowed: a.entitled(), Evidence: "seen"}
+		r.Outcomes[a] = Outcome{Allowed: a.entitled() || a.Action == Start, Evidence: "seen"}
 	}
 	for _, a := range inverted {
 		r.Outcomes[a] = Outcome{Allowed: !r.Outcomes[a].Allowed, Evidence: "seen"}
@@ -28,6 +28,7 @@ func TestJudge(t *testing.T) {
 		cell     = NewCell(RPCStrict, GossipKey, ACLDeny)
 		readable = cell.With(ReadableKeyFile)
 		stranger = Attempt{Party{Role: Server, Flaw: OtherGossipKey}, Vote}
+		starts   = Attempt{stranger.Party, Start}
 		control  = Attempt{Party{Role: ClientNode, Flaw: Proper}, Write}
 		proxy    = Attempt{Party{Caller, ForeignHost, Route{To: Server}}, Read}
 		remote   = Attempt{Party{Caller, Proper, Route{To: Server, Remote: true}}, Read}
@@ -63,6 +64,11 @@ func TestJudge(t *testing.T) {
 			name: "Holdfast does not start", cell: cell, consul: usual, holdfast: exited,
 			violation: "a server with every credential: start: Consul allows it, and Holdfast does not (exit status 1)",
 		},
+		{
+			name: "a stranger exits", cell: cell, consul: usual, holdfast: recordOf(cell, starts),
+			violation: "a server with another gossip key: start: Consul allows it, and Holdfast does not (seen)",
+		},
+		{name: "a stranger exits only with Consul", cell: cell, consul: recordOf(cell, starts), holdfast: usual},
 		{name: "Consul should have started", cell: cell, consul: exited, holdfast: exited, violation: "Consul does not start, so nothing was compared: exit status 1"},
 		{
 			name: "a proper node fails", cell: cell, consul: usual, holdfast: recordOf(cell, control),
