@@ -25,11 +25,7 @@ func (n *Node) newAuthority(r feature.Replica) *enrollment.Authority {
 	}
 	return enrollment.NewAuthority(enrollment.AuthorityOptions{
 		Node: n.cfg.Node, Issuer: issuer, Dir: n.cfg.Stores[0].Path, Replica: r, SetupPending: n.SetupPending, Logger: n.log.Named("enroll"),
-		EncryptsGossip: n.encryptsGossip(),
-		Denies: func() bool {
-			on, allows := n.access.On()
-			return on && !allows
-		},
+		EncryptsGossip: n.encryptsGossip(), ResolveToken: n.access.Who,
 		Servers: func() (names []string) {
 			for _, s := range n.surveyed() {
 				names = append(names, s.Name)

@@ -113,7 +113,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 		add(health.Credential, n.access.MethodsProblem(now))
 		add(health.Revoked, n.front.RevocationsProblem())
 	}
-	add(health.Certificate, n.authority.Problem(), n.authority.Weakness())
+	add(health.Certificate, n.authority.Problem(), n.authority.KeyProblem(), n.authority.Weakness())
 	add(health.Backup, n.backups.Problem())
 	add(health.BackupRetention, n.backups.RetentionProblem())
 	add(health.SetupPending, n.setup.Problem())

@@ -259,7 +259,7 @@ func (c *Certs) HTTPS() *tls.Config {
 			cfg.MinVersion, cfg.CipherSuites = tls.VersionTLS12, c.options.CipherSuites
 		}
 		if !c.options.AnyClient {
-			cfg.ClientAuth, cfg.ClientCAs = tls.RequireAndVerifyClientCert, c.callerCAs(b)
+			cfg.ClientAuth, cfg.ClientCAs = tls.RequireAndVerifyClientCert, c.httpsCallerCAs(b)
 			cfg.VerifyConnection = func(s tls.ConnectionState) error { _, _, err := b.peer(s); return err }
 		}
 		return cfg

@@ -16,7 +16,8 @@ func enrolled(leaf *x509.Certificate) (Identity, bool) {
 	return Identity{Role: Node, Name: leaf.Subject.CommonName}, ok
 }
 
-// Authorities returns the enrollment authorities that Server, HTTPS and Dial trust for client nodes. The engine maintains them.
+// Authorities returns the enrollment authorities that Server and Dial trust for client nodes. HTTPS trusts them only with
+// Options.Server, or if one of them has signed the node's own certificate. The engine maintains them.
 //
 // Its result has an internal type, so other modules cannot use it.
 func (c *Certs) Authorities() *authority.Trust { return &c.authorities }
@@ -32,4 +33,13 @@ func (c *Certs) callerCAs(b *Bundle) *x509.CertPool {
 		pool.AddCert(a.Cert)
 	}
 	return pool
+}
+
+// httpsCallerCAs returns the CAs that verify the callers of HTTPS. As in Consul, a client node with a configured certificate trusts
+// only its CA file.
+func (c *Certs) httpsCallerCAs(b *Bundle) *x509.CertPool {
+	if _, ok := enrolled(b.Leaf); ok || c.options.Server {
+		return c.callerCAs(b)
+	}
+	return b.pool
 }

@@ -44,11 +44,12 @@ type offlineCA struct {
 	ca        *testca.Cert
 	gossipKey []byte
 	https     map[string]string // addresses of the client nodes
+	keyDir    string            // where each server looks for the key of the CA, under its own name
 }
 
 func withOfflineCA(t *testing.T, gossipKey string, open bool, test func(*testing.T, *offlineCA)) {
 	virtual.Test(t, func(t *testing.T) {
-		o := &offlineCA{enrolling: &enrolling{t: t}, ca: testca.New(t, "root"), https: map[string]string{}}
+		o := &offlineCA{enrolling: &enrolling{t: t}, ca: testca.New(t, "root"), https: map[string]string{}, keyDir: t.TempDir()}
 		if gossipKey != "" {
 			o.gossipKey = []byte(gossipKey)
 		}
@@ -57,9 +58,10 @@ func withOfflineCA(t *testing.T, gossipKey string, open bool, test func(*testing
 			cfg.Gossip.Key = o.gossipKey
 			if cfg.Node != "" {
 				dir := o.issue("server.dc1.consul")
-				certs := openCerts(t, dir)
+				certs, err := pki.Open(dir.Node(), pki.Identity{}, pki.Options{Server: true})
+				o.check(err)
 				cfg.Security, cfg.HTTPSAddress = certs, "127.0.0.1:0"
-				cfg.Issuer = &enroll.Issuer{Certs: certs, ExternalKey: filepath.Join(string(dir), "ca-key.pem"), KeyOptional: true, Open: open, TTL: time.Hour}
+				cfg.Issuer = &enroll.Issuer{Certs: certs, ExternalKey: filepath.Join(o.keyDir, cfg.Node), KeyOptional: true, Open: open, TTL: time.Hour}
 			}
 		}})
 		o.caFile = o.issue("cli.dc1.consul").CA()
@@ -168,6 +170,21 @@ func (o *offlineCA) admits(server string, cert tls.Certificate) bool {
 	return o.handshake(o.Node(server).HTTPSAddr(), cert, &tls.Config{InsecureSkipVerify: true}) == nil // the server's checks are tested
 }
 
+// reports returns whether server a has a problem with a text.
+func (o *offlineCA) reports(text string) bool {
+	return slices.ContainsFunc(o.Node("a").Stores().Problems, func(p api.Problem) bool { return strings.Contains(p.What, text) })
+}
+
+func (o *offlineCA) awaitReport(text string, want bool) {
+	o.t.Helper()
+	Eventually(o.t, "the problem "+text, func() error {
+		if o.reports(text) != want {
+			return fmt.Errorf("it is reported: %t", !want)
+		}
+		return nil
+	})
+}
+
 func issuerID(k *enroll.Keeper) string {
 	id, _ := enrollauth.IssuerOf(k.Current().Leaf)
 	return id
@@ -198,7 +215,7 @@ func TestAuthorityEnrollsWithCredentials(t *testing.T) {
 				if tc.refusal != "" {
 					o.refused("db", "", tc.refusal)
 				}
-				reported := slices.ContainsFunc(o.Node("a").Stores().Problems, func(p api.Problem) bool { return strings.Contains(p.What, "anyone who reaches") })
+				reported := o.reports("anyone who reaches")
 				if reported != (tc.refusal == "") {
 					t.Errorf("open enrollment is reported: %t", reported)
 				}
@@ -210,8 +227,53 @@ func TestAuthorityEnrollsWithCredentials(t *testing.T) {
 	})
 }
 
+func TestAuthorityReportsAnonymousEnrollment(t *testing.T) {
+	t.Parallel()
+	withOfflineCA(t, "", true, func(t *testing.T, o *offlineCA) {
+		o.enableACLs("deny")
+		o.awaitReport("anyone who reaches", false)
+		policies := o.token("web", `node_prefix "web" { policy = "write" }`).Policies
+		_, err := o.apiClientWithToken(o.root, "a").UpdateACLToken(t.Context(), api.ACLToken{AccessorID: "00000000-0000-0000-0000-000000000002", Policies: policies})
+		o.check(err)
+		o.awaitReport("anyone who reaches", true)
+		o.join(o.options("web", ""))
+	})
+}
+
+func TestAuthorityReportsUnusableKey(t *testing.T) {
+	t.Parallel()
+	withOfflineCA(t, someGossipKey, false, func(t *testing.T, o *offlineCA) {
+		const problem = "cannot use the key of its CA"
+		file := filepath.Join(o.keyDir, "a")
+		o.awaitReport(problem, false)
+		o.check(os.WriteFile(file, testca.New(t, "other").Key, 0o600))
+		o.awaitReport(problem, true)
+		o.check(os.WriteFile(file, o.ca.Key, 0o600))
+		o.awaitReport(problem, false)
+		o.check(os.Chmod(file, 0o644))
+		o.awaitReport(problem, true)
+		o.check(os.Remove(file))
+		o.awaitReport(problem, false)
+	})
+}
+
+// A drop removes no member, because honest ones enroll again. A revocation removes one that does not.
+func TestAuthorityDropNeedsRevocation(t *testing.T) {
+	t.Parallel()
+	withOfflineCA(t, someGossipKey, false, func(t *testing.T, o *offlineCA) {
+		k, err := enroll.Start(t.Context(), o.options("forged", ""))
+		o.check(err)
+		o.joinWith("forged", k, k.KeyID())
+		o.rotate(true)
+		time.Sleep(time.Minute) // virtual time
+		o.expect("forged", api.HealthCritical)
+		o.check(o.apiClientWithToken("", "a").SetSettings(t.Context(), map[string]*string{settings.RevokedNode + "forged": new("true")}))
+		o.expect("forged", "")
+	})
+}
+
 // As in Consul, the certificate is good for HTTPS in both directions. A node with a configured certificate learns the
-// authorities too.
+// authorities too, but its HTTPS does not trust them.
 func TestAuthorityCertificateIsUsable(t *testing.T) {
 	t.Parallel()
 	withOfflineCA(t, someGossipKey, false, func(t *testing.T, o *offlineCA) {
@@ -236,6 +298,12 @@ func TestAuthorityCertificateIsUsable(t *testing.T) {
 		Eventually(t, "a node with a configured certificate to verify one that has enrolled", func() error {
 			return o.handshake(o.https["web"], fixed.Current().Certificate(), withoutALPN(fixed.Dial("web")))
 		})
+		if err := o.handshake(o.https["fixed"], fixed.Current().Certificate(), &tls.Config{InsecureSkipVerify: true}); err != nil {
+			t.Errorf("HTTPS of a node with a configured certificate refuses its own CA: %v", err)
+		}
+		if o.handshake(o.https["fixed"], k.Current().Certificate(), &tls.Config{InsecureSkipVerify: true}) == nil {
+			t.Error("HTTPS of a node with a configured certificate accepts that of an authority")
+		}
 
 		o.check(o.apiClientWithToken("", "a").SetSettings(t.Context(), map[string]*string{settings.RevokedNode + "web": new("true")}))
 		o.expect("web", "")

@@ -73,6 +73,19 @@ func (i *Issuer) Delegation() (_ authority.Terms, delegates bool) {
 	return terms, err != nil
 }
 
+// KeyFault returns why an optional key of the CA is not usable. It is nil if there is no such file.
+func (i *Issuer) KeyFault() error {
+	cas := i.Certs.Current().CAs
+	if !i.mayDelegate(cas) {
+		return nil
+	}
+	_, err := i.Scope.OpenCA(i.ExternalKey, cas)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	return err
+}
+
 // External reports whether all of the server's CAs are external.
 func (i *Issuer) External() bool { return allExternal(i.Certs.Current().CAs) }
 

@@ -5,6 +5,7 @@ package settings
 
 import (
 	"errors"
+	"maps"
 	"regexp"
 	"strings"
 )
@@ -45,4 +46,15 @@ func IsAuthority(name string) bool { return strings.HasPrefix(name, Authority) }
 // IsAuthorityCertificate reports whether a setting has the certificate of an enrollment authority.
 func IsAuthorityCertificate(name string) bool {
 	return IsAuthority(name) && !strings.HasSuffix(name, RetiredSuffix)
+}
+
+// Abbreviated returns a copy of settings for people to read, with a placeholder for each certificate.
+func Abbreviated(set map[string]string) map[string]string {
+	short := maps.Clone(set)
+	for name := range short {
+		if IsAuthorityCertificate(name) {
+			short[name] = "(a certificate)"
+		}
+	}
+	return short
 }

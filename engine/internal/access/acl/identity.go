@@ -70,6 +70,22 @@ func (i *Identity) MayAll(r Resource, prefix string, a Access) bool {
 	return i == nil || i.manages || i.rules.below(r, prefix, a, i.defaultAccess(r))
 }
 
+// MaySome reports whether the default policy or any rule grants access a to a resource of kind r. Other rules may override that grant.
+func (i *Identity) MaySome(r Resource, a Access) bool {
+	if i == nil || i.manages || i.defaultAccess(r) >= a {
+		return true
+	}
+	some := false
+	grants := func(_ []byte, is Access) bool {
+		some = some || is >= a
+		return some
+	}
+	rules := i.rules.spelled[r]
+	rules.exact.Root().Walk(grants)
+	rules.prefix.Root().Walk(grants)
+	return some
+}
+
 // Check is like May, but returns an error that names the missing permission.
 func (i *Identity) Check(r Resource, name string, a Access) error {
 	if i.May(r, name, a) {

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // Options configure a replica.
@@ -239,6 +240,6 @@ func (r *Replica) checkSettings() {
 		return
 	}
 	r.settings.Store(s.Index)
-	r.log.Info("the cluster's settings changed", "index", s.Index, "set", s.Set)
+	r.log.Info("the cluster's settings changed", "index", s.Index, "set", settings.Abbreviated(s.Set))
 	r.publishSettings()
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -28,6 +29,8 @@ import (
 type Delegator interface {
 	// Delegation returns the terms of the certificates, and whether the authority must sign them. It may wait for a disk.
 	Delegation() (_ authority.Terms, delegates bool)
+	// KeyFault returns why it delegates although it has a file for that key, or nil. It may wait for a disk.
+	KeyFault() error
 }
 
 // AuthorityOptions configure an Authority.
@@ -42,10 +45,11 @@ type AuthorityOptions struct {
 	Servers func() []string
 	// SetupPending reports whether writing a setting would complete the cluster's setup.
 	SetupPending func() bool
-	// EncryptsGossip is as in Cluster. Denies reports whether ACLs deny by default.
+	// EncryptsGossip is as in Cluster.
 	EncryptsGossip bool
-	Denies         func() bool
-	Logger         hclog.Logger
+	// ResolveToken is as in Options.
+	ResolveToken func(ctx context.Context, secret string) (*acl.Identity, error)
+	Logger       hclog.Logger
 }
 
 const (
@@ -66,9 +70,10 @@ type Authority struct {
 	wake chan struct{} // Wake → Run; depth 1; never closed
 	held *heldKey      // nil until the file was read; used by Run only
 
-	signer  atomic.Pointer[authority.Signer] // nil while the server has none
-	open    atomic.Bool                      // a certificate needs no credential
-	failure atomic.Pointer[error]
+	signer   atomic.Pointer[authority.Signer] // nil while the server has none
+	open     atomic.Bool                      // a certificate needs no credential
+	failure  atomic.Pointer[error]
+	keyFault atomic.Pointer[api.Problem] // see Delegator.KeyFault
 }
 
 // NewAuthority returns an Authority, which has no signer before Run.
@@ -111,11 +116,12 @@ func (a *Authority) Run(ctx context.Context) {
 }
 
 func (a *Authority) maintain(ctx context.Context) error {
+	a.noteKeyFault(a.opts.Issuer.KeyFault())
 	if !a.opts.Replica.Status().CaughtUp || a.opts.SetupPending() {
 		return contract.ErrNotReady
 	}
 	terms, signs := a.opts.Issuer.Delegation()
-	a.noteOpen(signs && terms.Open && !a.opts.EncryptsGossip && !a.opts.Denies())
+	a.noteOpen(signs && terms.Open && !a.opts.EncryptsGossip && a.admitsAnonymous(ctx))
 	state := a.opts.Replica.State()
 	if signs && state.Level() < formatlevel.V17 {
 		return errAuthorityLevel
@@ -189,8 +195,17 @@ func (a *Authority) current() (*authority.Signer, error) {
 
 var openEnrollment = profile.Weakness{
 	Flaw: profile.OpenEnrollment, What: "anyone who reaches the server port can obtain the certificate of a client node",
-	Why:  "auto_encrypt.allow_tls is set, and the cluster has neither a gossip key nor ACLs with default deny",
-	Next: `Set encrypt on all nodes, or enable ACLs with default_policy = "deny"`,
+	Why:  "auto_encrypt.allow_tls is set, the cluster has no gossip key, and a request without a token has node:write",
+	Next: `Set encrypt on all nodes, or enable ACLs with default_policy = "deny" and no such permission for the anonymous token`,
+}
+
+// admitsAnonymous reports whether ACLs let a request without a token enroll under some name.
+func (a *Authority) admitsAnonymous(ctx context.Context) bool {
+	id, err := a.opts.ResolveToken(ctx, "")
+	if err != nil {
+		return false // such a request fails too
+	}
+	return id.MaySome(acl.Node, acl.Write) || id.MaySome(acl.Enroll, acl.Write)
 }
 
 // noteOpen records whether a certificate needs no credential.
@@ -206,6 +221,33 @@ func (a *Authority) Weakness() *api.Problem {
 		return nil
 	}
 	return new(openEnrollment.Problem())
+}
+
+// noteKeyFault records why the key of the CA is not usable, and logs each new reason.
+func (a *Authority) noteKeyFault(err error) {
+	if err == nil {
+		a.keyFault.Store(nil)
+		return
+	}
+	p := &api.Problem{
+		Kind: string(health.Certificate), What: "the server cannot use the key of its CA, so its enrollment authority signs for client nodes",
+		Why: err.Error(), Next: "Correct that file, or delete it to keep the key offline",
+	}
+	if previous := a.keyFault.Swap(p); previous == nil || previous.Why != p.Why {
+		a.opts.Logger.Warn(p.What, "error", err, "next", p.Next)
+	}
+}
+
+// KeyProblem returns why the server cannot use the key of its CA although it has the file, or nil. a may be nil.
+func (a *Authority) KeyProblem() *api.Problem {
+	if a == nil {
+		return nil
+	}
+	p := a.keyFault.Load()
+	if p == nil {
+		return nil
+	}
+	return new(*p)
 }
 
 // Problem returns why the server cannot maintain its authority, or nil. a may be nil.
