@@ -33,6 +33,8 @@ type savedMembers struct {
 	Members []Seed `json:"members"`
 	// ObeysOutgoing is false if the node has ignored encrypt_verify_outgoing, as releases up to 0.5.0 do.
 	ObeysOutgoing bool `json:"obeys_outgoing,omitempty"`
+	// Forgeable means that gossip accepted unencrypted messages, so that a member may lack the key.
+	Forgeable bool `json:"forgeable,omitempty"`
 }
 
 // A Seed is a node to contact in order to join the cluster. Name may be empty.
@@ -61,12 +63,15 @@ func RememberedAddresses(dir string, rejoin bool) (all []string) {
 	return all
 }
 
-// RememberedNames returns the names in the MemoryFile of dir.
+// RememberedNames returns the names in the MemoryFile of dir, unless anyone could have become a member.
 func RememberedNames(dir string) (all []string) {
 	if dir == "" {
 		return nil
 	}
 	m, _ := loadMembers(dir) // the pool logs the error
+	if m.Forgeable {
+		return nil
+	}
 	for _, s := range m.Members {
 		all = append(all, s.Name)
 	}
@@ -115,7 +120,7 @@ func (m savedMembers) save(dir string) error {
 }
 
 func (m savedMembers) equal(o savedMembers) bool {
-	return m.Left == o.Left && m.ObeysOutgoing == o.ObeysOutgoing && slices.Equal(m.Members, o.Members)
+	return m.Left == o.Left && m.ObeysOutgoing == o.ObeysOutgoing && m.Forgeable == o.Forgeable && slices.Equal(m.Members, o.Members)
 }
 
 // liveSeeds returns the other live members, sorted by name.

@@ -33,3 +33,16 @@ func TestMemory(t *testing.T) {
 		}
 	}
 }
+
+// A member without the key would otherwise keep the server port open until it is forgotten.
+func TestForgeableMembersAreNotRemembered(t *testing.T) {
+	for forgeable, want := range map[bool][]string{false: {"b"}, true: nil} {
+		dir := t.TempDir()
+		if err := (savedMembers{Members: []Seed{{"b", "10.0.0.2:8300"}}, Forgeable: forgeable}).save(dir); err != nil {
+			t.Fatal(err)
+		}
+		if diff := cmp.Diff(want, RememberedNames(dir)); diff != "" {
+			t.Errorf("forgeable is %v: %s", forgeable, diff)
+		}
+	}
+}

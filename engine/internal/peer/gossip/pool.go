@@ -422,7 +422,10 @@ func (p *Pool) saveMembers() {
 		case <-p.stop:
 			return
 		}
-		now := savedMembers{Left: p.left.Load(), ObeysOutgoing: !p.keepsEncrypting, Members: append(liveSeeds(p.Members(), p.cfg.Node), p.awaited()...)}
+		now := savedMembers{
+			Left: p.left.Load(), ObeysOutgoing: !p.keepsEncrypting, Forgeable: p.cfg.AcceptUnencrypted,
+			Members: append(liveSeeds(p.Members(), p.cfg.Node), p.awaited()...),
+		}
 		if len(now.Members) == 0 && !now.Left || now.equal(saved) { // an isolated node keeps its saved members
 			continue
 		}
