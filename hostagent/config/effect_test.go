@@ -24,10 +24,11 @@ var scenarios = map[string]func(*lab){
 	"views": observeViews, "Consul": observeConsul, "outputs": observeOutputs, "WAN": observeWAN, "weaknesses": observeWeaknesses,
 }
 
-// observedElsewhere lists the keys whose effect takes minutes or hours, or leaves the test's own directories, by the test file that
-// observes them.
+// observedElsewhere lists the keys whose effect takes minutes or hours, leaves the test's own directories, or needs the command
+// line, by the test file that observes them.
 var observedElsewhere = map[string][]string{
-	"../../internal/daemon/logs_test.go": {"enable_syslog", "syslog_facility"},
+	"../../internal/cli/testdata/script/auto_encrypt.txtar": {"auto_encrypt.dns_san", "auto_encrypt.ip_san"},
+	"../../internal/daemon/logs_test.go":                    {"enable_syslog", "syslog_facility"},
 	"../../internal/daemon/engine_slow_keys_test.go": {
 		"reconnect_timeout", "retry_interval", "autopilot.cleanup_dead_servers", "autopilot.server_stabilization_time",
 		"autopilot.min_quorum",

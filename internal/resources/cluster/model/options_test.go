@@ -56,6 +56,8 @@ var notDeclared = map[string]string{
 	"ports.serf_wan":     "as retry_join_wan",
 
 	"ports.serf_lan":                      "nodes are given the server port",
+	"enable_syslog":                       "log_sinks has a sink for syslog",
+	"syslog_facility":                     "as enable_syslog",
 	"pid_file":                            "the agent supervises the engine",
 	"unix_sockets.mode":                   "addresses has no Unix sockets: the agent needs the plain HTTP API on loopback",
 	"unix_sockets.user":                   "as unix_sockets.mode",
@@ -66,6 +68,8 @@ var notDeclared = map[string]string{
 
 	"auto_encrypt.tls":            "for client nodes that are not in nodes; an apply signs the certificates of the others",
 	"auto_encrypt.token_file":     "as auto_encrypt.tls",
+	"auto_encrypt.dns_san":        "as auto_encrypt.tls",
+	"auto_encrypt.ip_san":         "as auto_encrypt.tls",
 	"advertise_reconnect_timeout": "as auto_encrypt.tls",
 	"auto_encrypt.ca_key_file":    "an apply never receives the key of an external CA",
 
