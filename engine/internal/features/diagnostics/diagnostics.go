@@ -62,14 +62,14 @@ type Service struct {
 	cfg        Config
 	recent     *recentLog
 	source     atomic.Pointer[Source]
-	collecting sync.Mutex    // held during a collection, which takes CPU time
+	collecting chan struct{} // full during a collection, which takes CPU time and waits for the metrics; depth 1; never closed
 	fetches    chan struct{} // one per call to another node; depth maxFetches; never closed
 	stop       func()
 }
 
 // New starts to record the log.
 func New(cfg Config) *Service {
-	s := &Service{cfg: cfg, recent: newRecentLog(), fetches: make(chan struct{}, maxFetches), stop: func() {}}
+	s := &Service{cfg: cfg, recent: newRecentLog(), collecting: make(chan struct{}, 1), fetches: make(chan struct{}, maxFetches), stop: func() {}}
 	if log, ok := cfg.Log.(hclog.InterceptLogger); ok {
 		log.RegisterSink(s.recent)
 		s.stop = sync.OnceFunc(func() { log.DeregisterSink(s.recent) })
@@ -142,8 +142,8 @@ func (s *Service) collect() (d api.Diagnostics, err error) {
 	if source == nil {
 		return d, errStarting
 	}
-	s.collecting.Lock()
-	defer s.collecting.Unlock()
+	s.collecting <- struct{}{}
+	defer func() { <-s.collecting }()
 	d = api.Diagnostics{At: time.Now(), Log: s.recent.text()}
 	if d.Status, err = redacted(source.Status()); err != nil {
 		return d, err
