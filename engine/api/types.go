@@ -173,8 +173,9 @@ type Backup struct {
 	ListedAt time.Time `json:"listed_at,omitzero"`
 	// LostAt is when this node last found that its newest archive had disappeared from the destination.
 	LostAt time.Time `json:"lost_at,omitzero"`
-	// Seen has the last few backups that were the newest one for this node, the oldest first.
-	Seen []SeenBackup `json:"seen,omitempty"`
+	// Seen has the last few backups that were the newest one for this node, the oldest first. It may be nil. The pointer keeps
+	// Backup comparable, as it was released.
+	Seen *[]SeenBackup `json:"seen,omitempty"`
 }
 
 // SeenBackup is a backup that started at At, and that a node found complete at SeenAt.

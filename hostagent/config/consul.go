@@ -85,7 +85,7 @@ func (f *File) defaultAddresses(c *Config, private func(bind string) (string, er
 	case f.mayBeJoined():
 		if f.AdvertiseAddr, err = private(all); err != nil { // the node may never need another machine
 			c.Warnings = append(c.Warnings, "the server port listens on 127.0.0.1 only, because bind_addr is not set and "+err.Error())
-			return nil
+			break
 		}
 		f.BindAddr = all
 	default:

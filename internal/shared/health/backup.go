@@ -77,7 +77,7 @@ func lacksBackupOf(own, other *api.Backup) bool {
 	if other.ListedAt.Sub(own.LostAt) <= listingDelay { // the other server may not have noticed a deletion yet
 		return false
 	}
-	return slices.ContainsFunc(other.Seen, func(b api.SeenBackup) bool {
+	return other.Seen != nil && slices.ContainsFunc(*other.Seen, func(b api.SeenBackup) bool {
 		remains := b.At.Sub(other.Last.At) < namePrecision // an operator may have deleted the newest ones
 		missing := own.Last == nil || b.At.Sub(own.Last.At) >= namePrecision
 		return remains && missing && own.ListedAt.Sub(b.SeenAt) > listingDelay

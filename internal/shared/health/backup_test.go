@@ -15,7 +15,7 @@ func TestServersThatListDifferentBackups(t *testing.T) {
 	at := func(minute int) time.Time { return noon.Add(time.Duration(minute) * time.Minute) }
 	last := func(minute int) *api.BackupFile { return &api.BackupFile{At: at(minute)} }
 	// The backups start at minutes 0 and 60, and take 10 minutes each.
-	leader := api.Backup{Last: last(60), ListedAt: at(70), Seen: []api.SeenBackup{{At: at(0), SeenAt: at(10)}, {At: at(60), SeenAt: at(70)}}}
+	leader := api.Backup{Last: last(60), ListedAt: at(70), Seen: &[]api.SeenBackup{{At: at(0), SeenAt: at(10)}, {At: at(60), SeenAt: at(70)}}}
 	pruned := leader
 	pruned.Last = last(0)
 	relisted := leader

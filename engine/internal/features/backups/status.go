@@ -19,7 +19,10 @@ func (bs *Backups) Status() *api.Backup {
 	}
 	o, s := now.options, now.agent.Status()
 	out := &api.Backup{Destination: o.Destination, Interval: o.Interval, CredentialsFile: o.CredentialsFile, Count: s.Count, NextAt: s.Next, RunningSince: s.Running, Encrypted: o.Recipients != ""}
-	out.ListedAt, out.LostAt, out.Seen = s.Listed, s.Lost, s.Seen
+	out.ListedAt, out.LostAt = s.Listed, s.Lost
+	if len(s.Seen) > 0 {
+		out.Seen = new(s.Seen)
+	}
 	if s.Retention != nil {
 		out.RetentionError = s.Retention.Error()
 	}
