@@ -49,6 +49,7 @@ var knownDifferences = []knownDifference{
 	{what: "only the main fields of `DebugConfig`", request: "/v1/agent/self", at: `^\.(DebugConfig\.\w+|Coord|xDS)$`, holdfast: "^null$"},
 	{what: "only the main fields of `DebugConfig`", request: "/v1/agent/self", at: `^\.(Stats\..*|DebugConfig\.ConnectEnabled)$`},
 	{what: "tags that only Consul's agents read", at: `\.Tags\.(acls|bootstrap|ft_\w+|vsn_m..|wan_join_port)$`, holdfast: "^null$"},
+	{what: "the tag `key_proof`", at: `\.Tags\.key_proof$`, consul: "^null$"},
 	{what: "`/v1/agent/version` needs `read` on the agent", request: "^GET /v1/agent/version$", at: "status", consul: "^200", holdfast: "^403"},
 	{what: "`/v1/acl/token/self` returns the anonymous token", request: "^GET /v1/acl/token/self$", at: "status", consul: "^403", holdfast: "^200.*Anonymous"},
 	{what: "a logout returns 403", request: "^POST /v1/acl/logout$", at: "status", consul: "^401", holdfast: "^403"},
