@@ -33,7 +33,7 @@ type savedMembers struct {
 	Members []Seed `json:"members"`
 	// ObeysOutgoing is false if the node has ignored encrypt_verify_outgoing, as releases up to 0.5.0 do.
 	ObeysOutgoing bool `json:"obeys_outgoing,omitempty"`
-	// Forgeable means that gossip accepted unencrypted messages, so that a member may lack the key.
+	// Forgeable means that gossip had no key or accepted unencrypted messages, so that a member may lack the key.
 	Forgeable bool `json:"forgeable,omitempty"`
 }
 

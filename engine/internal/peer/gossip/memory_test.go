@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -36,13 +37,18 @@ func TestMemory(t *testing.T) {
 
 // A member without the key would otherwise keep the server port open until it is forgotten.
 func TestForgeableMembersAreNotRemembered(t *testing.T) {
-	for forgeable, want := range map[bool][]string{false: {"b"}, true: nil} {
-		dir := t.TempDir()
-		if err := (savedMembers{Members: []Seed{{"b", "10.0.0.2:8300"}}, Forgeable: forgeable}).save(dir); err != nil {
-			t.Fatal(err)
-		}
-		if diff := cmp.Diff(want, RememberedNames(dir)); diff != "" {
-			t.Errorf("forgeable is %v: %s", forgeable, diff)
-		}
+	for key, want := range map[string][]string{"sixteen bytes...": {"b"}, "": nil} {
+		onLAN(t, func(t *testing.T, l *lan) {
+			l.key = []byte(key)
+			a := l.start("a", "consul")
+			l.start("b", "consul")
+			expectMembers(t, a, 10*time.Second, "a:alive b:alive")
+			if got := RememberedAddresses(a.cfg.Dir, false); len(got) != 1 {
+				t.Fatalf("with the key %q, the saved addresses are %v", key, got)
+			}
+			if diff := cmp.Diff(want, RememberedNames(a.cfg.Dir)); diff != "" {
+				t.Errorf("with the key %q: %s", key, diff)
+			}
+		})
 	}
 }

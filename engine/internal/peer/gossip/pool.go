@@ -423,7 +423,7 @@ func (p *Pool) saveMembers() {
 			return
 		}
 		now := savedMembers{
-			Left: p.left.Load(), ObeysOutgoing: !p.keepsEncrypting, Forgeable: p.cfg.AcceptUnencrypted,
+			Left: p.left.Load(), ObeysOutgoing: !p.keepsEncrypting, Forgeable: p.cfg.AcceptUnencrypted || len(p.cfg.Key) == 0,
 			Members: append(liveSeeds(p.Members(), p.cfg.Node), p.awaited()...),
 		}
 		if len(now.Members) == 0 && !now.Left || now.equal(saved) { // an isolated node keeps its saved members
