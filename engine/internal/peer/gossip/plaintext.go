@@ -32,7 +32,8 @@ func (p *Pool) maySendUnencrypted(ctx context.Context) bool {
 	return len(asked) > 0 && !encrypts && ctx.Err() == nil
 }
 
-// mayEncrypt reports whether a seed responds with the key, or cannot be asked.
+// mayEncrypt reports whether a seed responds with the key, or accepts no connection. A seed without the key closes the
+// connection, which cannot be told from one whose gossip is still starting.
 func (p *Pool) mayEncrypt(ctx context.Context, s Seed) bool {
 	conn, err := p.cfg.Dial(ctx, s.Name, s.Address)
 	if err != nil {

@@ -15,8 +15,9 @@ import (
 //	              │                                     │
 //	              └────────────▶ enforcing ◀────────────┘  no node has needed the exception for a while
 //
-// Only a node that has the key can cause a step to excepting, or delay the one from it. No step leaves enforcing,
-// but a start with Config.Optional deletes File.
+// Only a node that has the key can cause a step to excepting, or delay the one from it. That includes a member that still
+// accepts unencrypted gossip, and passes on the nodes that join it. No step leaves enforcing, but a start with
+// Config.Optional deletes File.
 type stage string
 
 const (

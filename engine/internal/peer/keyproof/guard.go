@@ -157,6 +157,7 @@ func (g *Guard) Review(e Evidence) {
 
 func (g *Guard) setLocked(next state) {
 	switch was := g.mu.state.Stage; {
+	case g.Optional: // no stage requires the key
 	case was == fresh && next.Stage == excepting:
 		g.Logger.Warn("the server port does not require the gossip key yet, because the cluster has nodes of 0.5.0 or earlier", "next", "Upgrade them")
 	case was == excepting && next.Stage == enforcing:
