@@ -10,6 +10,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 func TestWildcardExclusionWarns(t *testing.T) {
@@ -19,7 +20,8 @@ func TestWildcardExclusionWarns(t *testing.T) {
 	}
 }
 
-// FuzzCheckSetting checks that the provider accepts exactly the settings that the engine accepts.
+// FuzzCheckSetting checks that the provider accepts exactly the settings that the engine accepts, except those
+// that the servers manage.
 func FuzzCheckSetting(f *testing.F) {
 	f.Add(SettingMaxSync, "20s")
 	f.Add(SettingMaxSync, "99ms")
@@ -34,9 +36,11 @@ func FuzzCheckSetting(f *testing.F) {
 	f.Add("quota.prefix.team/", "1.5MiB")
 	f.Add("quota.prefix.team/", "0")
 	f.Add("quota.prefix.", "1MiB")
+	f.Add(settings.Authority+strings.Repeat("0", 32)+settings.RetiredSuffix, "2030-01-01T00:00:00Z")
 	f.Fuzz(func(t *testing.T, name, value string) {
 		_, err := kv.ParseSetting(name, value)
-		if p := CheckSetting(name, value); (p == nil) != (err == nil) {
+		want := err == nil && !settings.IsAuthority(name)
+		if p := CheckSetting(name, value); (p == nil) != want {
 			t.Errorf("%s = %q: the provider returns %v, the engine %v", name, value, p, err)
 		}
 	})
