@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // ErrNoEngine means that no engine is available to serve an API request.
@@ -110,7 +111,9 @@ func (ns Nodes) Settings(ctx context.Context, p platform.Platform) (map[string]s
 	}
 	set := map[string]string{}
 	for _, name := range s.Set {
-		set[name] = s.Settings[name]
+		if !settings.IsAuthority(name) { // the servers manage those, so an import must not adopt them
+			set[name] = s.Settings[name]
+		}
 	}
 	return set, nil
 }
@@ -147,10 +150,9 @@ func (ns Nodes) AwaitingSetup() Nodes {
 	return closed
 }
 
-// BootstrapOpen reports whether the cluster is known to allow ACL bootstrap. settings are the cluster's current
-// settings.
-func (ns Nodes) BootstrapOpen(ctx context.Context, p platform.Platform, settings map[string]string) bool {
-	if settings["acl.enabled"] != "true" || ns.Leader() == "" {
+// BootstrapOpen reports whether the cluster is known to allow ACL bootstrap. current are the cluster's settings.
+func (ns Nodes) BootstrapOpen(ctx context.Context, p platform.Platform, current map[string]string) bool {
+	if current["acl.enabled"] != "true" || ns.Leader() == "" {
 		return false
 	}
 	setup, err := ns.Setup(ctx, p)

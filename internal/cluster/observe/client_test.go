@@ -55,7 +55,7 @@ func TestOneAddressOnEveryNode(t *testing.T) {
 				http.Error(w, "this node is not called "+host, http.StatusForbidden)
 				return
 			}
-			_, _ = fmt.Fprintf(w, `{"settings": {"node": %q}, "set": ["node"]}`, name) // the client checks the response
+			_, _ = fmt.Fprintf(w, `{"settings": {"node": %q, "acl.authority.1": "x"}, "set": ["node", "acl.authority.1"]}`, name) // the client checks the response
 		}))
 		t.Cleanup(p.engines[name].Close)
 		state := "Follower"
@@ -71,8 +71,8 @@ func TestOneAddressOnEveryNode(t *testing.T) {
 		Engine: agentapi.Engine{State: agentapi.EngineRunning, HTTPAddress: plain, Leader: "127.0.0.1:8300", Stores: &api.NodeStores{}}}}
 	for _, first := range []string{"b", "a", "c"} { // after the leader's engine stops, the others are tried
 		set, err := nodes.Settings(t.Context(), p)
-		if err != nil || set["node"] != first {
-			t.Errorf("response from %v, want %s: %v", set, first, err)
+		if err != nil || set["node"] != first || len(set) != 1 {
+			t.Errorf("got the settings %v, want only the node %s: %v", set, first, err)
 		}
 		p.engines[first].Close()
 	}
