@@ -50,7 +50,7 @@ func (t *Transport) heartbeat(rpc raft.RPC, pass func(raft.RPC)) {
 	for t.barrier.Acquire(t.ctx, 1) == nil {
 		follows := t.follows(rpc)
 		if follows {
-			pass(rpc)
+			t.passConfirming(rpc, pass)
 		}
 		t.barrier.Release(1)
 		if follows {

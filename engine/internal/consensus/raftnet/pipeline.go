@@ -90,6 +90,9 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddr
 // AppendEntries implements raft.AppendPipeline. It blocks while the window is full. Afterwards req is the last request that
 // was sent, and raft continues from there.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) (future raft.AppendFuture, err error) {
+	if now := time.Now(); p.t.idle.of(p.id).covers(req, now, p.t.leaseTime) {
+		return &pipelined{start: now, req: req}, nil // raft expects no response to a particular request
+	}
 	if !p.lock() {
 		return nil, raft.ErrPipelineShutdown
 	}

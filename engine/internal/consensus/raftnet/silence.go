@@ -4,9 +4,7 @@
 package raftnet
 
 import (
-	"bytes"
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"time"
 
@@ -19,8 +17,8 @@ import (
 // An election then waits for the slower of two random timers. WatchLeader makes raft check as soon as the leader's lease
 // has expired. These rules keep that safe, and keep a healthy leader in place:
 //
-//  1. A leader states its lease in every heartbeat. A follower of one that does not keeps raft's timing: the read lease of
-//     released versions grows with their raft_multiplier, which the follower does not know.
+//  1. A leader states its lease in every heartbeat (statement.go). A follower of one that does not keeps raft's timing: the
+//     read lease of released versions grows with their raft_multiplier, which the follower does not know.
 //  2. The follower waits for the longer of the leader's lease and its own, plus a margin for clocks. By then a leader that
 //     has lost its majority has stepped down anyway, so no leader is deposed that raft would have kept.
 //  3. Whatever raft's timeouts are, the follower neither votes nor campaigns while the leader's read lease may depend on it.
@@ -32,30 +30,6 @@ var errLeaseHeld = errors.New("the leader's lease has not expired")
 
 // withMargin returns how long a follower waits for a lease to expire. Its clock may run 20% faster than the leader's.
 func withMargin(lease time.Duration) time.Duration { return lease + lease/5 }
-
-// leasePrefix starts the Leader field of a heartbeat that states a lease. The lease follows in nanoseconds, as a varint.
-// The field is deprecated: every version ignores it if the header has an address, which it always has.
-const leasePrefix = "\x00lease"
-
-// stateLease returns a heartbeat with this server's lease, and any other request unchanged.
-func (t *Transport) stateLease(req *raft.AppendEntriesRequest) *raft.AppendEntriesRequest {
-	if !isHeartbeat(req) || len(req.Addr) == 0 {
-		return req
-	}
-	stated := *req                                                               // raft reuses its request
-	stated.Leader = binary.AppendVarint([]byte(leasePrefix), int64(t.leaseTime)) //nolint:staticcheck // see leasePrefix
-	return &stated
-}
-
-// statedLease returns the lease that a request states, or 0.
-func statedLease(req *raft.AppendEntriesRequest) time.Duration {
-	encoded, ok := bytes.CutPrefix(req.Leader, []byte(leasePrefix)) //nolint:staticcheck // see leasePrefix
-	if !ok {
-		return 0
-	}
-	lease, _ := binary.Varint(encoded) // 0 if it is malformed
-	return min(max(time.Duration(lease), 0), time.Hour)
-}
 
 // A contact is what a follower knows about the leader of the newest term.
 type contact struct {
@@ -69,7 +43,7 @@ func (c *contact) record(req *raft.AppendEntriesRequest) {
 	if req.Term != c.term {
 		*c = contact{term: req.Term}
 	}
-	c.at, c.lease = time.Now(), max(c.lease, statedLease(req))
+	c.at, c.lease = time.Now(), max(c.lease, statementOf(req).lease)
 }
 
 func (t *Transport) contact() contact {

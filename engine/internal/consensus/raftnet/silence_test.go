@@ -61,7 +61,7 @@ func (w *watched) follow(term uint64, lease time.Duration) {
 	w.t.Helper()
 	req := &raft.AppendEntriesRequest{RPCHeader: raftnettest.Header("a"), Term: term}
 	if lease > 0 {
-		req = (&Transport{dependencies: dependencies{leaseTime: lease}}).stateLease(req)
+		req = statement{lease: lease}.addTo(req)
 	}
 	for range 100 {
 		time.Sleep(13 * time.Millisecond)
@@ -211,10 +211,10 @@ func TestBallot(t *testing.T) {
 
 func FuzzStatedLease(f *testing.F) {
 	f.Add([]byte("10.0.0.1:8300"))
-	f.Add([]byte(leasePrefix + "\x01"))
-	f.Add([]byte(leasePrefix + "\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01"))
+	f.Add([]byte(statementPrefix + "\x01"))
+	f.Add([]byte(statementPrefix + "\xfe\xff\xff\xff\xff\xff\xff\xff\xff\x01"))
 	f.Fuzz(func(t *testing.T, field []byte) {
-		if lease := statedLease(&raft.AppendEntriesRequest{Leader: field}); lease < 0 || 2*withMargin(lease) < lease { //nolint:staticcheck // see leasePrefix
+		if lease := statementOf(&raft.AppendEntriesRequest{Leader: field}).lease; lease < 0 || 2*withMargin(lease) < lease { //nolint:staticcheck // see statementPrefix
 			t.Errorf("lease %v", lease)
 		}
 	})

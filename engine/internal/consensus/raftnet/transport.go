@@ -52,6 +52,7 @@ type Transport struct {
 	pipelines pipelineSet
 	trips     roundTrips
 	stores    storeTimes
+	idle      confirmations
 	ballot    ballot
 	campaign  campaign
 	timer     electionTimer
@@ -68,7 +69,7 @@ type Transport struct {
 	mu struct {
 		sync.Mutex
 		leader   Claim
-		appended time.Time // when that leader last sent a commit index; heartbeats have none
+		appended time.Time // when that leader last sent a commit index
 		contact  contact
 	}
 }
@@ -272,7 +273,7 @@ type Claim struct {
 	Commit   uint64 // the highest commit index that it sent
 }
 
-// Observe records the leader and the commit index of an append.
+// Observe records the leader and the commit index of an append or a heartbeat.
 func (t *Transport) Observe(rpc raft.RPC) {
 	req, ok := rpc.Command.(*raft.AppendEntriesRequest)
 	if !ok {
@@ -289,9 +290,9 @@ func (t *Transport) Observe(rpc raft.RPC) {
 	if req.Term == t.mu.leader.Term && req.Term >= term {
 		t.mu.contact.record(req)
 	}
-	if req.Term == t.mu.leader.Term && req.LeaderCommitIndex > 0 {
+	if commit := max(req.LeaderCommitIndex, statementOf(req).commit); req.Term == t.mu.leader.Term && commit > 0 {
 		t.mu.appended = time.Now()
-		t.mu.leader.Commit = max(t.mu.leader.Commit, req.LeaderCommitIndex)
+		t.mu.leader.Commit = max(t.mu.leader.Commit, commit)
 	}
 	t.mu.Unlock()
 	if changed {
@@ -335,7 +336,9 @@ func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 // AppendEntries implements raft.Transport, for heartbeats and for appends outside a pipeline.
 func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	t.pauseIfClosed()
-	args = t.stateLease(args)
+	if isHeartbeat(args) {
+		args = t.statement().addTo(args)
+	}
 	sent := time.Now()
 	send := func(part *raft.AppendEntriesRequest) error {
 		return t.send(id, addr, t.applied.StateAppend(part), resp)
@@ -343,6 +346,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	if err := t.sendInParts(id, args, resp, send); err != nil {
 		t.awaitFollower(id, addr, args)
 		return err
+	}
+	if isHeartbeat(args) {
+		t.idle.take(id, args, resp, sent)
 	}
 	if isHeartbeat(args) && resp.Term > args.Term {
 		return errSuperseded // raft ignores the term in a heartbeat's response, and would keep leading for as long as its appends do not arrive
