@@ -20,8 +20,8 @@
 //	                    commits only entries that an append has matched.
 //
 // The other files change only how messages travel: appends have their own connections and encoding, and resume as soon as a
-// follower returns. An idle leader sends only heartbeats (idle.go). Pre-votes are ordered so that an election has one
-// candidate (prevote.go), and the election timeout follows the disks (timeout.go).
+// follower returns. An idle leader omits raft's empty appends (idle.go). Pre-votes are ordered so that an election has
+// one candidate (prevote.go), and the election timeout follows the disks (timeout.go).
 //
 // README.md lists what each file assumes of raft, with the tests. A new interception needs a row there.
 package raftnet

@@ -18,7 +18,18 @@ import (
 //  3. The pipeline omits an empty append that would only repeat a recent confirmation.
 //
 // Without a confirmation, the appends resume. So they still reach a follower that has restarted or runs a released version,
-// and they still keep the lease where heartbeats are lost or slow.
+// and they still keep the lease where heartbeats are lost, slow, or rare because of raft_multiplier.
+
+// maxUnused is how long a pipeline's connection stays unused. An append then finds out whether it still works, before a write
+// depends on it, and keeps a proxy or firewall from dropping it.
+const maxUnused = 5 * time.Second
+
+// mayOmit reports whether an append serves no purpose. Raft learns of a failed pipeline only from an append. The caller holds turn.
+func (p *pipeline) mayOmit(req *raft.AppendEntriesRequest) bool {
+	now := time.Now()
+	works := p.ctx.Err() == nil && now.Sub(p.used) < maxUnused
+	return works && p.t.idle.of(p.id).covers(req, now, min(p.t.leaseTime, maxReadLease))
+}
 
 // confirmations are the latest responses to heartbeats. The zero value is ready to use.
 type confirmations struct {
@@ -32,8 +43,8 @@ type confirmation struct {
 	sent         time.Time // of the heartbeat
 }
 
-// covers reports whether an append would tell the follower nothing new. Half of the lease is longer than the interval
-// between heartbeats, and leaves an append the time to extend the lease instead.
+// covers reports whether an append would tell the follower nothing new. Half of the read lease is longer than the
+// default interval between heartbeats, and leaves an append the time to extend the lease instead.
 func (c confirmation) covers(req *raft.AppendEntriesRequest, now time.Time, lease time.Duration) bool {
 	repeats := len(req.Entries) == 0 && req.Term == c.term && req.LeaderCommitIndex == c.commit
 	return repeats && now.Sub(c.sent) < lease/2

@@ -48,6 +48,8 @@ type pair struct {
 	follower atomic.Pointer[Transport]
 	appends  atomic.Int32 // that the leader has written
 
+	multiplier time.Duration // of raft's timeouts
+
 	store *raft.InmemStore // of the follower
 	stop  func()           // stops the follower
 }
@@ -64,16 +66,16 @@ func (c countedConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-func newPair(t *testing.T) *pair {
+func newPair(t *testing.T, multiplier time.Duration) *pair {
 	t.Helper()
-	p := &pair{t: t, pipes: raftnettest.NewPipes("a"), store: raft.NewInmemStore()}
+	p := &pair{t: t, pipes: raftnettest.NewPipes("a"), store: raft.NewInmemStore(), multiplier: multiplier}
 	p.startFollower()
 	p.leader, _ = p.start("a", p.pipes, raft.NewInmemStore())
 	servers := []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b", Suffrage: raft.Nonvoter}}
 	if err := p.leader.raft.Load().BootstrapCluster(raft.Configuration{Servers: servers}).Error(); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(5 * time.Second)
+	time.Sleep(multiplier * 5 * time.Second)
 	return p
 }
 
@@ -88,6 +90,9 @@ func (p *pair) start(id string, stream raft.StreamLayer, store *raft.InmemStore)
 	log, handle := hclog.NewNullLogger(), new(Handle)
 	c := raft.DefaultConfig()
 	c.LocalID, c.Logger = raft.ServerID(id), log
+	c.HeartbeatTimeout *= p.multiplier
+	c.ElectionTimeout *= p.multiplier
+	c.LeaderLeaseTimeout *= p.multiplier
 	tr := New(Options{
 		Self: peernet.Peer{ID: id, Addr: id}, Raft: handle, Stream: stream, Dial: p.dial, Entry: store.GetLog,
 		LeaseTime: c.LeaderLeaseTimeout, Stalled: func() bool { return false }, OnLeader: func() {}, Logger: log,
@@ -113,14 +118,14 @@ func (p *pair) dial(context.Context, peernet.Peer, peernet.Kind) (net.Conn, erro
 	return countedConn{near, &p.appends}, nil
 }
 
-// expectIdle checks that the follower has committed everything and knows that it is current, without further appends.
+// expectIdle checks that the follower has committed everything and knows that it is current, without frequent appends.
 func (p *pair) expectIdle(when string) {
 	p.t.Helper()
 	time.Sleep(2 * time.Second)
 	p.appends.Store(0)
 	time.Sleep(time.Minute)
-	if n := p.appends.Load(); n > 0 {
-		p.t.Errorf("%s: the leader sent %d appends in an idle minute", when, n)
+	if n := p.appends.Load(); n < 10 || n > int32(time.Minute/maxUnused) {
+		p.t.Errorf("%s: the leader sent %d appends in an idle minute, want only those that test the connection", when, n)
 	}
 	follower, want := p.follower.Load(), p.leader.raft.commitIndex()
 	if got := follower.raft.commitIndex(); got != want || want == 0 {
@@ -133,7 +138,7 @@ func (p *pair) expectIdle(when string) {
 
 func TestIdleLeaderSendsOnlyHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPair(t)
+		p := newPair(t, 1)
 		p.expectIdle("after the election")
 
 		if err := p.leader.raft.Load().Barrier(0).Error(); err != nil {
@@ -151,7 +156,7 @@ func TestIdleLeaderSendsOnlyHeartbeats(t *testing.T) {
 // A released version never confirms, and measures its lag by appends alone.
 func TestReleasedFollowerKeepsItsAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPair(t)
+		p := newPair(t, 1)
 		p.follower.Load().NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 			rpc.Respond(&raft.AppendEntriesResponse{Term: rpc.Command.(*raft.AppendEntriesRequest).Term, Success: true}, nil)
 		})
@@ -181,6 +186,40 @@ func TestFollowerConfirmsOnlyWhatItHasCommitted(t *testing.T) {
 		}
 		if stated, applied := b.LastCommit().Index, b.raft.Applied(); stated != 3 || applied != 2 {
 			t.Errorf("b has heard of entry %d and applied entry %d, want 3 and 2", stated, applied)
+		}
+	})
+}
+
+// The choice of a successor and the read lease need recent acknowledgements, however rare heartbeats are.
+func TestAcknowledgementsStayRecentWithLongTimeouts(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newPair(t, 10)
+		for range 1000 {
+			time.Sleep(17 * time.Millisecond)
+			if age := time.Since(p.leader.Ack("b").Sent); age >= maxReadLease {
+				t.Fatalf("the latest acknowledgement is %v old", age)
+			}
+		}
+	})
+}
+
+func TestFailedPipelineOmitsNothing(t *testing.T) {
+	withPipeline(t, func(t *testing.T, p *piped) {
+		p.leaseTime = maxReadLease
+		p.write(appendOf(0, 1, 1))
+		heartbeat := statement{commit: 1}.addTo(appendOf(0, 0, 0))
+		p.idle.take("b", heartbeat, &raft.AppendEntriesResponse{Success: true, NoRetryBackoff: true}, time.Now())
+		empty := appendOf(1, 0, 0)
+		empty.LeaderCommitIndex = 1
+		pipe := p.pipe.(*pipeline)
+		if !pipe.mayOmit(empty) {
+			t.Error("a working pipeline repeats a confirmed commit index")
+		}
+		rpc, _ := p.next()
+		rpc.Respond(nil, raft.ErrUnsupportedProtocol)
+		synctest.Wait()
+		if pipe.mayOmit(empty) {
+			t.Error("raft would not learn that the pipeline has failed")
 		}
 	})
 }

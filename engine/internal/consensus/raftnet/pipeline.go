@@ -46,8 +46,9 @@ type pipeline struct {
 	responses chan raft.AppendFuture // receive → raft; unbuffered; never closed
 	committed chan struct{}          // Transport.Committed → announce; depth 1; never closed
 
-	// turn is held while sending, and guards last. It is a channel because its holder waits for the window.
+	// turn is held while sending, and guards last and used. It is a channel because its holder waits for the window.
 	turn chan struct{}
+	used time.Time                 // when the previous request was sent
 	last raft.AppendEntriesRequest // an empty request that continues the previous one; zero before the first
 
 	ctx    context.Context
@@ -90,13 +91,13 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddr
 // AppendEntries implements raft.AppendPipeline. It blocks while the window is full. Afterwards req is the last request that
 // was sent, and raft continues from there.
 func (p *pipeline) AppendEntries(req *raft.AppendEntriesRequest, _ *raft.AppendEntriesResponse) (future raft.AppendFuture, err error) {
-	if now := time.Now(); p.t.idle.of(p.id).covers(req, now, p.t.leaseTime) {
-		return &pipelined{start: now, req: req}, nil // raft expects no response to a particular request
-	}
 	if !p.lock() {
 		return nil, raft.ErrPipelineShutdown
 	}
 	defer p.unlock()
+	if p.mayOmit(req) {
+		return &pipelined{start: time.Now(), req: req}, nil // raft expects no response to a particular request
+	}
 	b := p.t.newBacklog(p.id, req)
 	for part := b.next(contract.MaxEntryBytes); part != nil; part = b.next(contract.MaxEntryBytes) {
 		if future, err = p.send(part); err != nil {
@@ -125,7 +126,7 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest) (*pipelined, error) {
 	}
 	f, end := &pipelined{start: time.Now(), req: req}, endOf(req)
 	p.t.stores.sending(p.id, req)
-	p.last = *req
+	p.last, p.used = *req, f.start
 	p.last.Entries, p.last.PrevLogEntry, p.last.PrevLogTerm = nil, end.Index, end.Term
 	if err := p.conn.writeRequest(req); err != nil {
 		p.cancel()
