@@ -7,6 +7,7 @@ package docs
 
 import (
 	"fmt"
+	"regexp"
 	"testing"
 )
 
@@ -85,15 +86,20 @@ func TestSecurity(t *testing.T) {
 	capture(t, server.follow(useOwnerToken), c.address("c"))
 }
 
+// The test fails if the procedure lacks -since, or a way to omit earlier runs.
 func TestLeakedToken(t *testing.T) {
 	t.Parallel()
 	ops := newCluster(t, threeServers).secure()
 	ops.run(`holdfast acl policy create -name ci -rules 'key_prefix "" { policy = "write" } acl = "write"'`)
 	ops.write("leaked.token", capture(t, ops.run("holdfast acl token create -policy-name ci"), secretID))
 	ops.run("for n in 1 2 3; do holdfast kv put -token-file app.token app/$n right; done")
+	ops.run(`holdfast acl policy create -token-file leaked.token -name legitimate -rules 'key_prefix "ci/" { policy = "read" }'`)
+	ops.run("holdfast kv put -token-file leaked.token ci/built right")
+	ops.run("sleep 6") // the pause that ends a run
+	ops.replace("48h", ops.run("date -u +%FT%T.%NZ"))
 
 	ops.run("holdfast kv put -token-file leaked.token app/1 wrong")
-	ops.run("sleep 6") // the pause that ends a run
+	ops.run("sleep 6")
 	ops.run("holdfast kv put -token-file leaked.token app/1 worse")
 	ops.run("holdfast kv delete -token-file leaked.token app/2")
 	ops.run("holdfast kv put -token-file leaked.token other/planted wrong")
@@ -107,12 +113,17 @@ func TestLeakedToken(t *testing.T) {
 	ops.follow(revokeLeak)
 	ops.answer = ""
 	ops.until("! holdfast kv get -token-file leaked.token app/1")
+	// The oldest run is the application's own.
+	ops.replace("-limit 0", "-limit "+ops.run(`holdfast kv history -runs -recurse -accessor-id $LEAKED -json "" | jq 'length - 1'`))
 	found := ops.follow(traceLeak)
-	ops.run("holdfast acl policy delete -auto-approve -name " + capture(t, found, `the policy "(.*)" was created`))
+	for _, created := range regexp.MustCompile(`the policy "(.*)" was created`).FindAllStringSubmatch(found, -1) {
+		ops.run("holdfast acl policy delete -auto-approve -name " + created[1])
+	}
 	ops.fails("holdfast acl policy read -name planted")
+	ops.run("holdfast acl policy read -name legitimate")
 	ops.run(capture(t, found, `holdfast acl policy restore .*`))
 	ops.run(capture(t, found, `(holdfast kv undo .*)\s*\z`) + " -auto-approve")
-	ops.expect("holdfast kv get -recurse ''", "app/1:right\napp/2:right\napp/3:newer")
+	ops.expect("holdfast kv get -recurse ''", "app/1:right\napp/2:right\napp/3:newer\nci/built:right")
 	ops.until("holdfast kv get -token-file app.token app/1")
 }
 
