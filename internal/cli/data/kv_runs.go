@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
 // shownRuns is how many runs follow a list of changes.
@@ -35,10 +36,12 @@ func (o *kvHistory) printUndos(out io.Writer, r *api.KVRun) {
 	if part != nil && part.Undo != nil {
 		printable.Fprintf(out, "    To undo only %s: %s\n", part.Summary, undoCommand(*part.Undo))
 	}
+	// A part that lacks some of the run's deletions may be a trivial end of the mistake.
+	sufficient := part != nil && o.query.Deletions && part.Deleted >= r.Deleted
 	switch {
-	case part != nil && o.query.Deletions && part.Undo == nil:
+	case sufficient && part.Undo == nil:
 		fmt.Fprintln(out, "    The keys of its latest deletions exist again. Without -deletions, this command shows the undo of the whole run.")
-	case part != nil && o.query.Deletions:
+	case sufficient:
 	case r.Undo == nil:
 		fmt.Fprintln(out, "    All its keys have changed since.")
 	default:
@@ -49,13 +52,15 @@ func (o *kvHistory) printUndos(out io.Writer, r *api.KVRun) {
 // printUndoOfAll prints the one undo of several runs of a token, within the requested keys. It includes the runs that have no undo
 // of their own, because a later one of the token may have overwritten their keys.
 func (o *kvHistory) printUndoOfAll(out io.Writer, h *api.KVHistory) {
+	oneWriter := o.query.Accessor != "" && o.query.Accessor != migrateproto.AnonymousID // an undo covers the changes of one
 	revertible := slices.ContainsFunc(h.Runs, func(r api.KVRun) bool { return r.Undo != nil })
-	if len(h.Runs) < 2 || !revertible || !h.CanUndo || o.query.Accessor == "" || o.query.Deletions {
+	if len(h.Runs) < 2 || !revertible || !h.CanUndo || !oneWriter || o.query.Deletions {
 		return
 	}
 	latest, oldest := &h.Runs[0], &h.Runs[len(h.Runs)-1]
 	all := api.ChangeID{First: oldest.Change.First, Last: latest.Change.Last}
-	fmt.Fprintf(out, "To undo all these runs: %s\n", undoCommand(api.KVUndo{Change: all, KVKeys: o.query.KVKeys}))
+	fmt.Fprintf(out, "To undo all these runs, including their writes (-limit selects fewer): %s\n",
+		undoCommand(api.KVUndo{Change: all, KVKeys: o.query.KVKeys}))
 }
 
 func caveatsOf(r *api.KVRun) (all []string) {
