@@ -87,8 +87,7 @@ func (w *Watch) Accepted(chains [][]*x509.Certificate, from net.Addr) (closed fu
 		defer w.mu.Unlock()
 		r.open--
 		r.usedAt = time.Now()
-		// After the expiry, the record must remain to show that a client which is refused next has the key.
-		if r.replaced && r.open == 0 && !r.validity.Ended(r.usedAt) {
+		if r.dispensable(r.usedAt) {
 			w.removeLocked(r.name, func(other *record) bool { return other == r })
 		}
 	}
@@ -103,7 +102,7 @@ func (w *Watch) replaceOlderLocked(r *record, known bool, now time.Time) {
 			old.replaced, old.refusedAt = true, time.Time{}
 		}
 	}
-	w.removeLocked(r.name, func(old *record) bool { return old.replaced && old.open == 0 })
+	w.removeLocked(r.name, func(old *record) bool { return old.dispensable(now) })
 }
 
 // Refused records a chain that was refused as expired, if it led to one of roots until then.
@@ -178,6 +177,13 @@ func (r *record) mattersLess(other *record, now time.Time) bool {
 func (r *record) obsolete(now time.Time) bool {
 	isNew := r.usedAt.IsZero() && r.refusedAt.IsZero()
 	return !isNew && !r.inUse(now) && !r.refused(now)
+}
+
+// dispensable reports whether a renewal has made the record unnecessary. One that was used until its expiry remains for a while,
+// to show that a client which is refused next has the key.
+func (r *record) dispensable(now time.Time) bool {
+	provesKey := r.validity.Ended(now) && r.usedUntilExpiry() && now.Sub(r.usedAt) < rememberRefusal
+	return r.replaced && r.open == 0 && !provesKey
 }
 
 func (r *record) inUse(now time.Time) bool {

@@ -136,11 +136,16 @@ func selfSigned(t *testing.T, name string, left time.Duration) (*x509.Certificat
 }
 
 func TestRefusalIsCriticalForACertificateInUse(t *testing.T) {
-	for name, tc := range map[string]struct{ accepted, renewed, closed, failing bool }{
-		"an old connection is open":        {accepted: true, failing: true},
-		"another instance was renewed":     {accepted: true, renewed: true, failing: true},
-		"the old instance connects again":  {accepted: true, renewed: true, closed: true, failing: true},
-		"the node has not seen the client": {},
+	for name, tc := range map[string]struct {
+		accepted, renewed, closed, failing bool
+		renewedAgain                       time.Duration // after the old connection has closed
+	}{
+		"an old connection is open":         {accepted: true, failing: true},
+		"another instance was renewed":      {accepted: true, renewed: true, failing: true},
+		"the old instance connects again":   {accepted: true, renewed: true, closed: true, failing: true},
+		"the renewed one connects first":    {accepted: true, renewed: true, closed: true, renewedAgain: rememberRefusal - time.Second, failing: true},
+		"the old instance has long stopped": {accepted: true, renewed: true, closed: true, renewedAgain: rememberRefusal},
+		"the node has not seen the client":  {},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			w := New(hclog.NewNullLogger())
@@ -149,12 +154,17 @@ func TestRefusalIsCriticalForACertificateInUse(t *testing.T) {
 			if tc.accepted {
 				closed = connect(w, old)
 			}
+			renewed := yearly("shop", 365*day)
 			if tc.renewed {
-				connect(w, yearly("shop", 365*day))
+				connect(w, renewed)
 			}
 			time.Sleep(11 * day)
 			if tc.closed {
 				closed()
+			}
+			if tc.renewedAgain > 0 {
+				time.Sleep(tc.renewedAgain)
+				connect(w, renewed)
 			}
 			w.Refused([]*x509.Certificate{old}, roots, address)
 			found := w.Problems(time.Now())
