@@ -25,9 +25,12 @@ func (r *round) history(arguments string) string {
 	return "holdfast kv history -partition " + r.write.Partition + " " + arguments
 }
 
+// placeCount is also how often a full sweep makes each mistake. Each repetition runs the undo of the next place that prints one.
+const placeCount = 5
+
 // places returns all that print an undo. The first one has an undo for a mistake of several runs.
-func (r *round) places() []place {
-	return []place{
+func (r *round) places() [placeCount]place {
+	return [...]place{
 		{search: r.history("-runs -recurse -accessor-id " + r.culprit + " " + r.prefix)},
 		{search: r.history(r.lastKey())},
 		{search: r.history("-recurse -limit 3 " + r.prefix)},

@@ -51,7 +51,7 @@ const (
 // kind of mistake once.
 func TestPrintedUndo(t *testing.T) {
 	sweep := sample.Read(t)
-	rounds := map[sample.Extent]int{sample.Sample: 3 * len(mistakes), sample.All: 15 * len(mistakes)}[sweep.Extent]
+	rounds := map[sample.Extent]int{sample.Sample: 3 * len(mistakes), sample.All: placeCount * len(mistakes)}[sweep.Extent]
 	if sweep.Extent == sample.Default {
 		rounds, sweep.Seed = len(mistakes), 1
 	}
