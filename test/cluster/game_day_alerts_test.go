@@ -4,6 +4,7 @@
 package cluster
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"net/http"
@@ -17,6 +18,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -122,6 +125,58 @@ func TestGameDayAlerts(t *testing.T) {
 			})
 			expectAlerts(t, r, gameDayAlerts[name])
 		})
+	}
+}
+
+// An address is the endpoint of a server that does not report its own.
+type address string
+
+func (a address) HTTPAddr() string { return string(a) }
+
+// listenPending starts a server with an empty store, which waits for two others.
+func (c *Cluster) listenPending(name string) endpoint {
+	c.tb.Helper()
+	cfg := *c.Config(name)
+	s := node.Store{Path: filepath.Join(c.dir, name+"-pending"), ID: "store-" + name}
+	if err := store.Create(s.Path, store.Identity{Cluster: cfg.Cluster, Node: name, NodeID: cfg.NodeID, StoreID: s.ID}); err != nil {
+		c.tb.Fatal(err)
+	}
+	cfg.ClusterID, cfg.Stores = "", []node.Store{s}
+	cfg.Servers = slices.DeleteFunc(slices.Clone(cfg.Servers), func(s node.Server) bool { return s.Name != name })
+	cfg.FindServers, cfg.BootstrapExpect, cfg.Gossip = true, 3, &node.Gossip{}
+	cfg.HTTPAddress = fmt.Sprint("127.0.0.1:", c.net.freePorts(c.tb, 1)[0])
+	pending, err := node.Listen(cfg, cfg.BootstrapExpect)
+	if err != nil {
+		c.tb.Fatal(err)
+	}
+	c.tb.Cleanup(func() {
+		if err := pending.Shutdown(context.Background()); err != nil {
+			c.tb.Error(err)
+		}
+	})
+	return address(cfg.HTTPAddress)
+}
+
+// TestAlertsWithoutACluster fails if a server that has no cluster yet omits health.available, as a client node does.
+//
+//holdfast:suite monitoring
+func TestAlertsWithoutACluster(t *testing.T) {
+	t.Parallel()
+	r := recording{}
+	virtual.Test(t, func(t *testing.T) {
+		g := &gameDay{Cluster: newStopped(t, Options{Servers: 2})}
+		for _, name := range g.Names() {
+			text := g.metrics(g.listenPending(name))
+			if !strings.Contains(text, "\nhealth_available 0\n") {
+				t.Errorf("%s does not report that the cluster is unavailable", name)
+			}
+			for i := range scrapes {
+				r.scrape(i, fmt.Sprintf(`node=%q,voter="yes"`, name), text)
+			}
+		}
+	})
+	if os.Getenv("PROMTOOL") != "" {
+		expectAlerts(t, r, []string{`alertname="HoldfastNoLeader"`, `alertname="HoldfastFinding",kind="joining"`})
 	}
 }
 

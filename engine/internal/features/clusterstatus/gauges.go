@@ -28,18 +28,25 @@ const (
 type View struct {
 	Node    string
 	Verdict health.Verdict
-	// OfCluster is false if the node has judged only itself.
-	OfCluster bool
+	// OfServer is false for a client node, which does not judge whether the cluster is available.
+	OfServer bool
 }
 
 // View returns the status that a caller without a token gets from this server.
 func (s *Surveyor) View() View {
 	c, _ := s.Cluster(context.Background()) // only the context can make it fail
-	return View{Node: c.Observer, Verdict: c.Health, OfCluster: true}
+	return View{Node: c.Observer, Verdict: c.Health, OfServer: true}
 }
 
-// OwnView returns the status of a client node, or of a server that has no cluster yet.
-func OwnView(report api.NodeStores) View {
+// PendingView returns the status of a server that has no cluster yet, and therefore no leader.
+func PendingView(report api.NodeStores) View {
+	v := ClientView(report)
+	v.Verdict.Status, v.OfServer = health.Unavailable, true
+	return v
+}
+
+// ClientView returns the status of a client node, which judges only itself.
+func ClientView(report api.NodeStores) View {
 	report.Problems = health.Public(report.Problems)
 	return View{Node: report.Node, Verdict: health.Verdict{Status: health.Healthy}.WithClient(&report, time.Now())}
 }
@@ -130,7 +137,7 @@ func (g *Gauges) update(v View) {
 func (v View) statusReadings() []telemetry.Reading {
 	status := v.Verdict.Status
 	all := []telemetry.Reading{flag("health.healthy", status == health.Healthy)}
-	if v.OfCluster {
+	if v.OfServer {
 		all = append(all, flag("health.available", status == health.Healthy || status == health.Degraded))
 	}
 	return all

@@ -20,7 +20,7 @@ import (
 )
 
 func viewOf(status health.Status, findings ...health.Finding) View {
-	return View{Node: "a", OfCluster: true, Verdict: health.Verdict{Status: status, Findings: findings}}
+	return View{Node: "a", OfServer: true, Verdict: health.Verdict{Status: status, Findings: findings}}
 }
 
 // counts returns the series of health.findings as kind/about=value.

@@ -13,9 +13,14 @@ import (
 
 // exportFindings makes the metrics report the status that the handlers of cfg serve.
 func (f *Frontend) exportFindings(cfg wiring.Config) {
-	view := func() clusterstatus.View { return clusterstatus.OwnView(cfg.Backend.Stores()) }
-	if cfg.Surveyor != nil {
+	var view func() clusterstatus.View
+	switch {
+	case cfg.Surveyor != nil:
 		view = cfg.Surveyor.View
+	case cfg.ClientNode:
+		view = func() clusterstatus.View { return clusterstatus.ClientView(cfg.Backend.Stores()) }
+	default:
+		view = func() clusterstatus.View { return clusterstatus.PendingView(cfg.Backend.Stores()) }
 	}
 	f.statusView.Store(&view)
 }
