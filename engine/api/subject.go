@@ -14,6 +14,7 @@ const (
 
 	SubjectCertificate SubjectType = "certificate" // operator read
 	SubjectAuthMethod  SubjectType = "auth_method" // acl read
+	SubjectToken       SubjectType = "token"       // acl read; the name is its accessor ID
 )
 
 // A Subject is something that a Problem is about.

@@ -111,6 +111,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 		found = append(found, lenientDefaults(p.State().Settings(), p.State().Level())...)
 		add(health.ReadableSecrets, n.access.SecretsProblem())
 		add(health.Credential, n.access.MethodsProblem(now))
+		add(health.TokenEnding, n.access.TokensProblem(now))
 		add(health.Revoked, n.front.RevocationsProblem())
 	}
 	add(health.Certificate, n.authority.Problem(), n.authority.KeyProblem(), n.authority.Weakness())

@@ -49,9 +49,6 @@ var awaited = map[string][]string{
 		"raft.logstore.verifier.repaired_failures",
 		"raft.logstore.verifier.write_checksum_failures",
 	},
-	"http.connections.": { // only when the connection limit is reached
-		"http.connections.refused",
-	},
 	"security.certificate.": { // only with TLS
 		"security.certificate.ending",
 		"security.certificate.expiration.ca",

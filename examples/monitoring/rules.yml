@@ -28,15 +28,19 @@ groups:
             unless health_findings{job='holdfast',about='',kind='lagging',variant='unready'}
             unless health_findings{job='holdfast',about='',kind=~'link_failed|partial_partition'}
             unless health_findings{job='holdfast',about='',kind='disk_full',variant=''}
+            unless health_findings{job='holdfast',about='',kind='disk_filling'}
+            unless health_findings{job='holdfast',about='',kind='connections_refused'}
             unless health_findings{job='holdfast',about='',kind='data_quota',severity='warning'}
             unless health_findings{job='holdfast',about='',kind='data_quota',severity='critical'}
             unless health_findings{job='holdfast',kind='prefix_quota'}
             unless health_findings{job='holdfast',about='',kind=~'certificate|client_certificate'}
             unless health_findings{job='holdfast',about='',kind='certificate',severity='critical'}
             unless health_findings{job='holdfast',about='',kind='client_certificate',severity='critical'}
+            unless health_findings{job='holdfast',kind='token_expiring'}
             unless health_findings{job='holdfast',kind='backup',variant='overdue'}
             unless health_findings{job='holdfast',about='',kind='backup',variant=''}
             unless health_findings{job='holdfast',kind=~'diverged|lost_writes'}
+            unless health_findings{job='holdfast',about='',kind=~'file_corrupt|corrupt_files_kept'}
             unless health_findings{job='holdfast',about='',kind='file_corrupt'}
             unless health_findings{job='holdfast',about='',kind='log_corrupt',variant=''}
             unless health_findings{job='holdfast',about='',kind='log_corrupt',variant='received'})
@@ -309,6 +313,37 @@ groups:
             {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdiskfull
 
+      - alert: HoldfastDiskFilling
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='disk_filling'}) > 0
+        for: 10m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: less than a quarter of a data disk is free"
+          description: >-
+            Less than a quarter of a data disk is free. The store grows with the data, because it keeps up to three snapshots.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='disk_filling'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            Check whether the store or other files use the space, and enlarge the disk before new data is refused.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdiskfilling
+
+      - alert: HoldfastClientsTurnedAway
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='connections_refused'}) > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: new clients were rejected in the last five minutes"
+          description: >-
+            All connections that the node allows were busy, so new clients received status 429.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='connections_refused'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            `holdfast status` shows the cause and its remedy.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastclientsturnedaway
+
       - alert: HoldfastDataQuotaFilling
         expr: |-
           max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind='data_quota',severity='warning'}) > 0
@@ -396,6 +431,24 @@ groups:
             {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastcertificateexpired
 
+      - alert: HoldfastTokenEnding
+        expr: |-
+          max by (cluster) (health_findings{job='holdfast',kind='token_expiring'}) > 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}: an ACL token expires within a month"
+          description: >-
+            A token that lasts a week or more, and is not from a login, expires within 30 days or is in the last quarter of a shorter lifetime. It is
+            then deleted.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,kind='token_expiring'})" $labels.cluster | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            A token cannot be extended, so give its application a new one, and then delete the old one. holdfast status shows the accessor ID to a
+            token with acl read.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfasttokenending
+
       - alert: HoldfastBackupOld
         expr: |-
           max by (cluster) (health_findings{job='holdfast',kind='backup',variant='overdue'}) > 0
@@ -444,6 +497,22 @@ groups:
             `holdfast status` shows the cause and its remedy.
             {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastreplicasdiffer
+
+      - alert: HoldfastCorruptionFound
+        expr: |-
+          max without (kind, severity, variant, about) (health_findings{job='holdfast',about='',kind=~'file_corrupt|corrupt_files_kept'}) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a file was found corrupt or outdated"
+          description: >-
+            A server has found a corrupt file, so its disk, controller or memory damages data, unless that disk was restored from a snapshot. It has
+            repaired itself, unless HoldfastFileCorrupt fires. The alert lasts until you delete the directory in which it keeps the old files.
+            {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind=~'file_corrupt|corrupt_files_kept'})" $labels.cluster $labels.node | query }}
+            Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
+            {{- else }}
+            `holdfast status` shows the cause and its remedy.
+            {{- end }}
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastcorruptionfound
 
       - alert: HoldfastFileCorrupt
         expr: |-
@@ -545,7 +614,7 @@ groups:
             prefix or a filter, remove that or adapt these rules.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastfindingsmissing
 
-  # Measurements over several minutes. Samples are in milliseconds.
+  # Rates over several minutes, which do not affect the status. Samples are in milliseconds.
   - name: holdfast-trends
     rules:
       - alert: HoldfastSecondaryInUse
@@ -634,6 +703,20 @@ groups:
             and check its connection to the servers and to its recursors.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdnsfailing
 
+      - alert: HoldfastLogLinesDropped
+        expr: |-
+          increase(log_messages_dropped{job="holdfast"}[10m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the log sink {{ $labels.sink }} dropped {{ $value | humanize }} lines in ten minutes"
+          description: >-
+            A log sink did not accept lines fast enough, and the engine does not wait for it. For a file, check for a stalled or full disk; for a
+            remote sink, its server. If it happens only in bursts, raise max-buffer-size in logs.yaml.
+          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastloglinesdropped
+
+  # The health of registered services, which is not that of the cluster.
+  - name: holdfast-applications
+    rules:
       - alert: HoldfastChecksCritical
         expr: |-
           checks_critical{job="holdfast"} > 0
@@ -645,51 +728,3 @@ groups:
             Health checks of a node have been critical for ten minutes, so DNS omits their services. Run `holdfast explain` with the name of the
             service to see the failing check. The node's log names each check that becomes critical.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastcheckscritical
-
-      - alert: HoldfastDiskFilling
-        expr: |-
-          storage_disk_free{job="holdfast"}
-          / (storage_disk_size{job="holdfast"} > 0) < 0.25
-          unless storage_disk_full{job="holdfast"} == 1
-        for: 10m
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the disk of store {{ $labels.store }} has {{ $value | humanizePercentage }} free"
-          description: >-
-            Less than a quarter of a data disk is free. The store grows with the data, because it keeps up to three snapshots. Check whether the store
-            or other files use the space, and enlarge the disk before new data is refused.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastdiskfilling
-
-      - alert: HoldfastClientsTurnedAway
-        expr: |-
-          increase(http_connections_refused{job="holdfast"}[5m]) > 0
-        labels: {severity: critical}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: {{ $value | humanize }} clients were rejected in five minutes"
-          description: >-
-            All connections that the node allows were busy, so new clients received status 429. `holdfast status` shows the cause and its remedy.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastclientsturnedaway
-
-      - alert: HoldfastCorruptionFound
-        expr: |-
-          increase(storage_corruptions{job="holdfast"}[1h]) > 0
-          or (storage_corruptions{job="holdfast"} > 0
-          unless storage_corruptions{job="holdfast"} offset 1h)
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: a file of partition {{ $labels.partition }} was found corrupt"
-          description: >-
-            A server found a corrupt file in the last hour, so its disk, controller or memory damages data. It has repaired itself, unless it is down
-            or HoldfastFileCorrupt fires. `holdfast status` shows the cause and its remedy.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastcorruptionfound
-
-      - alert: HoldfastLogLinesDropped
-        expr: |-
-          increase(log_messages_dropped{job="holdfast"}[10m]) > 0
-        labels: {severity: warning}
-        annotations:
-          summary: "{{ $labels.cluster }}/{{ $labels.node }}: the log sink {{ $labels.sink }} dropped {{ $value | humanize }} lines in ten minutes"
-          description: >-
-            A log sink did not accept lines fast enough, and the engine does not wait for it. For a file, check for a stalled or full disk; for a
-            remote sink, its server. If it happens only in bursts, raise max-buffer-size in logs.yaml.
-          runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastloglinesdropped

@@ -38,42 +38,6 @@ tests:
         eval_time: 28m
         exp_samples: [{labels: '{alertname="HoldfastFailoverFlapping",severity="warning",node="a"}', value: 1}]
 
-  - name: a disk fills up, and is enlarged
-    interval: 1m
-    input_series:
-      - {series: 'storage_disk_size{job="holdfast",cluster="c",node="a",partition="default",store="s1"}', values: '100e9x60'}
-      - {series: 'storage_disk_free{job="holdfast",cluster="c",node="a",partition="default",store="s1"}', values: '60e9x5 20e9x20 5e9x10 90e9x20'}
-      - {series: 'storage_disk_full{job="holdfast",cluster="c",node="a",partition="default",store="s1"}', values: '0x26 1x10 0x20'}
-    promql_expr_test:
-      - expr: *firing
-        eval_time: 15m
-        exp_samples: []
-      - expr: *firing
-        eval_time: 17m
-        exp_samples: [{labels: '{alertname="HoldfastDiskFilling",severity="warning",node="a"}', value: 1}]
-      - expr: *firing # the finding disk_full takes over
-        eval_time: 30m
-        exp_samples: []
-      - expr: *firing
-        eval_time: 45m
-        exp_samples: []
-
-  - name: a client opens a connection per request
-    interval: 1m
-    input_series:
-      - {series: 'http_connections_refused{job="holdfast",cluster="c",node="a"}', values: '0x5 40 90 90x20'}
-      - {series: 'http_connections_refused{job="holdfast",cluster="c",node="b"}', values: '7x30'}
-    promql_expr_test:
-      - expr: *firing
-        eval_time: 5m
-        exp_samples: []
-      - expr: *firing
-        eval_time: 8m
-        exp_samples: [{labels: '{alertname="HoldfastClientsTurnedAway",severity="critical",node="a"}', value: 1}]
-      - expr: *firing
-        eval_time: 20m
-        exp_samples: []
-
   - name: certificates expire, scrapes fail, and one is replaced
     interval: 1m
     input_series: # time starts at 0
@@ -211,21 +175,6 @@ tests:
         exp_samples: [{labels: '{alertname="HoldfastLogLinesDropped",severity="warning",node="a"}', value: 1}]
       - expr: *firing
         eval_time: 20m
-        exp_samples: []
-
-  - name: corrupt files are found
-    interval: 1m
-    input_series:
-      - {series: 'storage_corruptions{job="holdfast",cluster="c",node="a",partition="default"}', values: '0 1x80'}
-      - {series: 'storage_corruptions{job="holdfast",cluster="c",node="c",partition="default"}', values: '_ 1x80'} # found at startup
-    promql_expr_test:
-      - expr: *firing
-        eval_time: 3m
-        exp_samples:
-          - {labels: '{alertname="HoldfastCorruptionFound",severity="warning",node="a"}', value: 1}
-          - {labels: '{alertname="HoldfastCorruptionFound",severity="warning",node="c"}', value: 1}
-      - expr: *firing
-        eval_time: 70m
         exp_samples: []
 
   - name: a server is cut off from the others, and Prometheus reaches all

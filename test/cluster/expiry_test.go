@@ -13,7 +13,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -109,6 +111,28 @@ func TestTokenOfANodeExpires(t *testing.T) {
 		}
 		setAll(jobSecret)
 		g.expectNoFinding(`"kind":"credential"`)
+	})
+}
+
+func TestTokenOfAnApplicationExpires(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		const accessor = "5f1d3c52-0000-4000-8000-0000000000aa"
+		g := newGameDay(t)
+		// The API cannot create a token in the past.
+		text, _ := json.Marshal(api.ACLToken{AccessorID: accessor, CreateTime: time.Now().Add(-300 * days), ExpirationTime: new(time.Now().Add(days))})
+		cmd, err := kv.ChangeObjects(kv.ACL.Set(&kv.Object{Name: "token/" + accessor, JSON: text}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if _, err := g.Node("a").Apply(t.Context(), "default", cmd); err != nil {
+			t.Fatal(err)
+		}
+		g.shows(g.web, holdfastStatus, `"status":"healthy".*"kind":"token_expiring","severity":"notice"[^}]*the token `+accessor)
+		g.hides(accessor, "")
+		g.admin("DELETE /v1/acl/token/"+accessor, "")
+		time.Sleep(20 * time.Second) // virtual time
+		g.expectNoFinding("token_expiring")
 	})
 }
 

@@ -26,6 +26,21 @@ func Disks(r *api.NodeStores, now time.Time) (all []Finding) {
 	return append(all, unusedDisk(r)...)
 }
 
+// fillingDisks reports the data disks of which less than a quarter is free, until DiskFull does. It is not a part of Disks, whose
+// findings a host agent repeats without their severity.
+func fillingDisks(r *api.NodeStores) (all []Finding) {
+	for i := range r.Stores {
+		s := &r.Stores[i]
+		if s.FreeBytes < s.SizeBytes/4 && !ConditionOf(s).Full {
+			all = append(all, Finding{
+				Kind: DiskFilling, Severity: Notice, Summary: fmt.Sprintf("less than a quarter of the data disk of %s is free", s.Path),
+				Detail: fmt.Sprintf("%d of %d MB are free", s.FreeBytes>>20, s.SizeBytes>>20), Remedy: RemedyDiskSpace,
+			})
+		}
+	}
+	return all
+}
+
 // dataDisk reports a store that the verdict calls stalled or slow. The report of the failover log only selects the wording.
 // Damage and a lack of space have their own findings.
 func dataDisk(s *api.Store, now time.Time) []Finding {

@@ -25,7 +25,7 @@ func (n *Node) findings(groups []group, now time.Time) []Finding {
 				all = append(all, g.member(n)...)
 			}
 		}
-		all = slices.Concat(all, Disks(n.Report, now), integrity(n.Report), reported(n.Report), overdueBackup(n, now))
+		all = slices.Concat(all, Disks(n.Report, now), fillingDisks(n.Report), integrity(n.Report), reported(n.Report), overdueBackup(n, now))
 	}
 	if n.Role == Client {
 		all = n.clientLinks(all, groups)

@@ -48,6 +48,7 @@ const (
 	DiskFailed         Kind = "disk_failed"
 	DiskHung           Kind = "disk_hung"
 	DiskFull           Kind = "disk_full"
+	DiskFilling        Kind = "disk_filling"
 	DiskSlow           Kind = "disk_slow"
 	LostWithDisk       Kind = "lost_with_faulty_disk"
 	SideFull           Kind = "side_disk_full"
@@ -65,12 +66,14 @@ const (
 	PrefixQuota        Kind = "prefix_quota"
 	Overloaded         Kind = "overloaded"
 	Limited            Kind = "limited"
+	TurnedAway         Kind = "connections_refused"
 	Draining           Kind = "draining"
 	Backup             Kind = "backup"
 	BackupRetention    Kind = "backup_retention"
 	Certificate        Kind = "certificate"
 	ClientCertificate  Kind = "client_certificate"
 	Credential         Kind = "credential"
+	TokenEnding        Kind = "token_expiring"
 	Unenforced         Kind = "security_not_enforced"
 	Plaintext          Kind = "plaintext"
 	Weak               Kind = "weak_security"
@@ -165,6 +168,9 @@ var kinds = []kindInfo{
 	{FailoverOff, 0, "A log cannot fail over to its side disk"},
 	{IOTimeout, 0, "An I/O timeout would interrupt failover"},
 	{DiskSlow, 0, "A data disk is slow"},
+	{TurnedAway, 0, "A node has had no capacity for new connections"},
+	{DiskFilling, 0, "Less than a quarter of a data disk is free"},
+	{TokenEnding, 0, "An ACL token is expiring"},
 	{PrefixQuota, 0, "A key prefix is near or above its quota"},
 	{Limited, 0, "Clients exceed a rate, a cap or a size limit"},
 	{LenientDefault, 0, "The cluster keeps a less secure or less compatible default of an earlier release"},
@@ -208,7 +214,10 @@ func (k Kind) Repairable() bool { return k.has(repairable) }
 // Advisory reports whether an engine's problem of this kind is only a notice. One team that fills its prefix, for example, must
 // not make the cluster degraded.
 func (k Kind) Advisory() bool {
-	return slices.Contains([]Kind{Placement, NotLocked, LenientDefault, ReadableSecrets, Revoked, CorruptionKept, PrefixQuota, Limited, UDPBlocked, DuplicateServer, Plaintext, Weak, KeyIgnored}, k)
+	return slices.Contains([]Kind{
+		Placement, NotLocked, LenientDefault, ReadableSecrets, Revoked, CorruptionKept, PrefixQuota, Limited, UDPBlocked, DuplicateServer,
+		Plaintext, Weak, KeyIgnored, TurnedAway, TokenEnding,
+	}, k)
 }
 
 // Finding is one problem and its remedy.

@@ -23,6 +23,7 @@ const (
 		"After storage.max_sync_duration it exits if the other servers can serve without it, or if storage.max_sync_exit is always."
 	RemedyFailedOver   = RemedyDisk + " The log returns to it automatically once it is healthy. Until then, keep the engine running and the side disk attached."
 	RemedyLostWithDisk = "An engine may exit if its disk accepts no write for storage.max_sync_duration. Check that disk and the engine's log."
+	RemedyDiskSpace    = "Check whether the store or other files use the space, and enlarge the disk before new data is refused."
 	RemedyDiskFilling  = "Delete keys, or stop the clients that add most. Once the disk is full, new data is refused."
 	RemedyDiskFull     = "Delete keys or other files, or enlarge the disk. Meanwhile, leadership moves to a server with free space, if there is one."
 	RemedyLogCorrupt   = "Check the engine's log, the disk and the memory. Unless the server repairs itself, replace its store while the other voters are healthy."
@@ -33,6 +34,9 @@ const (
 
 	RemedyDataQuota   = "Delete data, or give the servers more memory. Only raise limits.data_quota if they have memory for two copies of the data, which a restore needs."
 	RemedyPrefixQuota = "Find the prefix in the usage that holdfast status shows. Delete keys under it, or raise its setting " + settings.PrefixQuota + "<prefix>."
+
+	RemedyTokenEnding = "A token cannot be extended, so give its application a new one, and then delete the old one. " +
+		"holdfast status shows the accessor ID to a token with acl read."
 
 	RemedyBackupOverdue = "Check that the destination responds, and read the engine's log."
 	RemedyBackupMissing = "Mount the same share at that path on every server, or give all servers the same endpoint. " +

@@ -16,9 +16,10 @@ type Validity struct{ From, Until time.Time }
 
 // Ending reports whether the period has ended, or ends soon. A short one is reported only in its last quarter: daily issuers have
 // their own schedule, and a node's agent renews in the last third.
-func (v Validity) Ending(now time.Time) bool {
-	return v.Until.Sub(now) <= min(expiryWarning, v.Lifetime()/4)
-}
+func (v Validity) Ending(now time.Time) bool { return !now.Before(v.EndingAt()) }
+
+// EndingAt returns the time from which the period is Ending.
+func (v Validity) EndingAt() time.Time { return v.Until.Add(-min(expiryWarning, v.Lifetime()/4)) }
 
 // Ended reports whether the period is over.
 func (v Validity) Ended(now time.Time) bool { return !now.Before(v.Until) }

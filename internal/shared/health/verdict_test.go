@@ -21,6 +21,17 @@ type cluster map[string]*Node
 
 var names = []string{"a", "b", "c", "n", "x"}
 
+// free returns a fault that leaves a percentage of a data disk of b.
+func free(percent int64, full bool) func(cluster) {
+	return func(c cluster) {
+		s := &c["b"].Report.Stores[0]
+		s.SizeBytes, s.FreeBytes, s.Condition = 100<<30, percent<<30, JudgeStore(StoreFacts{Full: full})
+		if full {
+			c["b"].Report.Problems = []api.Problem{{Kind: string(DiskFull), What: "the disk is full", Failing: true}}
+		}
+	}
+}
+
 func newCluster() cluster {
 	c := cluster{"x": {Name: "x", Role: Client, Engine: Running, Report: &api.NodeStores{}}}
 	for _, name := range names[:4] {
@@ -77,8 +88,11 @@ func TestProgress(t *testing.T) {
 		"a deposed leader commits nothing": {func(c cluster) {
 			*c.partition("c", 0) = api.Partition{Name: "default", State: "Leader", Term: 3, NoProgress: "why"}
 		}, "degraded, tolerance 0, ready [a b n x]: cut_off@c"},
-		"a follower cannot forward": {func(c cluster) { c.partition("b", 1).NotReady = "why" }, "degraded, tolerance 0, ready [a c n x]: not_ready@b"},
-		"a client's link fails":     {func(c cluster) { c["x"].Report.Problems = []api.Problem{link} }, "degraded, tolerance 1, ready [a b c n x]: link_failed@x"},
+		"a follower cannot forward":       {func(c cluster) { c.partition("b", 1).NotReady = "why" }, "degraded, tolerance 0, ready [a c n x]: not_ready@b"},
+		"a client's link fails":           {func(c cluster) { c["x"].Report.Problems = []api.Problem{link} }, "degraded, tolerance 1, ready [a b c n x]: link_failed@x"},
+		"a quarter of a disk is free":     {free(25, false), "healthy, tolerance 1, ready [a b c n x]:"},
+		"less of a disk is free":          {free(24, false), "healthy, tolerance 1, ready [a b c n x]: disk_filling@b"},
+		"a full disk has its own finding": {free(1, true), "degraded, tolerance 1, ready [a b c n x]: disk_full@b"},
 		"a repair has kept corrupt files": {func(c cluster) {
 			c["b"].Report.Problems = []api.Problem{{Kind: string(CorruptionKept), What: "files are kept"}}
 		}, "healthy, tolerance 1, ready [a b c n x]: corrupt_files_kept@b"},

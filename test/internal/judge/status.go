@@ -46,6 +46,9 @@ func (s *status) healthy() error {
 
 // blamed returns the disk that a finding tells the user to check, or the empty string.
 func (s *status) blamed(f health.Finding) string {
+	if f.Kind == health.DiskFilling { // a small disk fills without a fault, and a full one needs a stronger finding
+		return ""
+	}
 	if subjects := s.mentioned(f.Summary); len(subjects) > 0 {
 		if f.Kind == health.FailoverOff { // "the log of STORE cannot fail over to SIDE"
 			return subjects[len(subjects)-1]

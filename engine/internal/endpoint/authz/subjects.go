@@ -30,7 +30,7 @@ func mayReadSubject(id *acl.Identity, s api.Subject) bool {
 		return mayRead(acl.Service, s.Name, acl.Read) && id.May(acl.Node, s.Node, acl.Read)
 	case api.SubjectCertificate:
 		return id.May(acl.Operator, "", acl.Read)
-	case api.SubjectAuthMethod:
+	case api.SubjectAuthMethod, api.SubjectToken:
 		return id.May(acl.ACL, "", acl.Read)
 	case api.SubjectSetting:
 		return id.May(acl.Operator, "", acl.Read) && mayReadNameOf(id, s.Name)

@@ -57,6 +57,8 @@ type Resolver struct {
 	storedSecrets atomic.Int64
 	// credentials are those of the auth methods. It is nil unless this server leads.
 	credentials atomic.Pointer[[]methodCredential]
+	// endingTokens are in the order of their expiry. It is nil unless this server leads.
+	endingTokens atomic.Pointer[[]endingToken]
 }
 
 type accessMode struct{ on, allows bool }

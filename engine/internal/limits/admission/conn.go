@@ -19,7 +19,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/connstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
 // What the parts of a request occupy, in bytes.
@@ -127,7 +126,7 @@ func (c *Conn) Admit(refusal *Refusal, spare *budget.Cap) {
 			return
 		}
 		refusal = asRefusal(err)
-		telemetry.Process().Counter("http.connections.refused").Add(1)
+		c.Controller.journal.turnAway(refusal)
 	}
 	c.spare = spare
 	c.arrived = time.Now()

@@ -24,6 +24,9 @@ import (
 // ReportWindow is how long the status shows a refusal, and the minimum time between log lines about one limit.
 const ReportWindow = time.Minute
 
+// TurnedAwayWindow is how long the status shows that a new connection did not fit. It spans several scrapes of the metrics.
+const TurnedAwayWindow = 5 * time.Minute
+
 // A journal puts what the ledger records into the metrics, the log and the status. The status names a client only as a subject.
 type journal struct {
 	log hclog.Logger
@@ -31,6 +34,9 @@ type journal struct {
 	mu struct {
 		sync.Mutex
 		episodes map[subject]*episode // the limits are constants, so it stays small
+		// turnedAway is why the latest connection did not fit, or nil.
+		turnedAway   *Refusal
+		turnedAwayAt time.Time
 	}
 }
 
@@ -66,6 +72,14 @@ func (j *journal) record(r *Refusal) {
 	j.log.Log(level, "a client exceeded a limit", "limit", string(r.Limit), "client", client.String(), "count", count, "why", r.Why, "next", r.Next)
 }
 
+// turnAway records a new connection that does not fit. If its request is refused, that is recorded too, with its client.
+func (j *journal) turnAway(r *Refusal) {
+	telemetry.Process().Counter("http.connections.refused").Add(1)
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	j.mu.turnedAway, j.mu.turnedAwayAt = r, time.Now()
+}
+
 // add returns the number of refusals in the episode, and whether this one must be logged.
 func (j *journal) add(r *Refusal, now time.Time) (count int, due bool) {
 	j.mu.Lock()
@@ -99,6 +113,11 @@ func (j *journal) problems(now time.Time) (found []api.Problem) {
 		if e := j.mu.episodes[s]; now.Sub(e.at) <= ReportWindow {
 			found = append(found, e.problem())
 		}
+	}
+	if r := j.mu.turnedAway; r != nil && now.Sub(j.mu.turnedAwayAt) <= TurnedAwayWindow {
+		found = append(found, api.Problem{
+			Kind: string(health.TurnedAway), What: "the node has had no capacity for a new connection in the last five minutes", Why: r.Why, Next: r.Next,
+		})
 	}
 	return found
 }

@@ -103,7 +103,7 @@ func TestClientAtItsShareIsAWarning(t *testing.T) {
 		}
 		defer h.Release()
 		s.send(short).expect(t, "429 closed")
-		if p := s.status(); p != "overloaded" {
+		if p := s.status(); p != "overloaded connections_refused" {
 			t.Errorf("the status has %+v", p)
 		}
 	})

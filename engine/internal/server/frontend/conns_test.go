@@ -24,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/fastpath"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 func TestDivideDescriptors(t *testing.T) {
@@ -256,13 +257,16 @@ func TestOperatorIsServedWhenAllConnectionsAreBusy(t *testing.T) {
 		busy.expect(t, "")
 		inUse.expect(t, "200")
 
-		if p := s.status(); p != "limited" { // the operator has set this limit
+		if p := s.status(); p != "limited connections_refused" { // the operator has set this limit
 			t.Errorf("the status has %v", p)
 		}
 		if n := strings.Count(s.log.String(), "limit=http_max_conns"); n != 1 {
 			t.Errorf("the log has %d lines about it:\n%s", n, s.log.String())
 		}
-		if p := s.conns.controller.Problems(time.Now().Add(2 * admission.ReportWindow)); p != nil {
+		if p := s.conns.controller.Problems(time.Now().Add(2 * admission.ReportWindow)); len(p) != 1 || !health.KindOf(p[0].Kind).Advisory() {
+			t.Errorf("after two minutes, the status has %v", p)
+		}
+		if p := s.conns.controller.Problems(time.Now().Add(admission.TurnedAwayWindow + time.Second)); p != nil {
 			t.Errorf("the status still has %v", p)
 		}
 	})
@@ -287,5 +291,8 @@ func TestConnectionsPerClient(t *testing.T) {
 		s.send(short).expect(t, "200")
 		s.send(short).expect(t, "429 closed")
 		s.send(operator).expect(t, "200 closed")
+		if p := s.status(); p != "limited" { // other clients can still connect
+			t.Errorf("the status has %v", p)
+		}
 	})
 }

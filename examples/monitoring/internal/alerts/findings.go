@@ -160,6 +160,21 @@ var named = []Alert{
 		Guide:    sizing,
 	},
 	{
+		Name: "HoldfastDiskFilling", Severity: health.Warning, For: "10m",
+		Findings: []Match{{Kind: health.DiskFilling}},
+		Summary:  "less than a quarter of a data disk is free",
+		Meaning:  "Less than a quarter of a data disk is free. The store grows with the data, because it keeps up to three snapshots.",
+		Remedy:   health.RemedyDiskSpace,
+		Guide:    sizing,
+	},
+	{
+		Name: "HoldfastClientsTurnedAway", Severity: health.Critical,
+		Findings: []Match{{Kind: health.TurnedAway}},
+		Summary:  "new clients were rejected in the last five minutes",
+		Meaning:  "All connections that the node allows were busy, so new clients received status 429.",
+		Guide:    link{"Connections", "reference/limits.md#connections"},
+	},
+	{
 		Name: "HoldfastDataQuotaFilling", Severity: health.Warning, For: "1m",
 		Findings: []Match{{Kind: health.DataQuota, Severity: health.Warning}},
 		Summary:  "the data nears its quota",
@@ -203,6 +218,15 @@ var named = []Alert{
 		Guide: rotation,
 	},
 	{
+		Name: "HoldfastTokenEnding", Severity: health.Warning, For: "5m",
+		Findings: []Match{{Kind: health.TokenEnding}},
+		Cluster:  true,
+		Summary:  "an ACL token expires within a month",
+		Meaning:  "A token that lasts a week or more, and is not from a login, expires within 30 days or is in the last quarter of a shorter lifetime. It is then deleted.",
+		Remedy:   health.RemedyTokenEnding,
+		Guide:    link{"What expires", "reference/findings.md#what-expires"},
+	},
+	{
 		Name: "HoldfastBackupOld", Severity: health.Warning, For: "5m",
 		Findings: []Match{{Kind: health.Backup, Variants: []health.Variant{health.Overdue}}},
 		Cluster:  true,
@@ -226,6 +250,14 @@ var named = []Alert{
 		Summary:  "the servers have different data",
 		Meaning:  "Servers have different data at the same index. One that differs from the majority has stopped serving and voting. Without a majority, all keep serving.",
 		Guide:    link{"A server has different data", "guides/damaged-data.md#a-server-has-different-data"},
+	},
+	{
+		Name: "HoldfastCorruptionFound", Severity: health.Warning,
+		Findings: []Match{{Kind: health.FileCorrupt}, {Kind: health.CorruptionKept}},
+		Summary:  "a file was found corrupt or outdated",
+		Meaning: "A server has found a corrupt file, so its disk, controller or memory damages data, unless that disk was restored from a snapshot. " +
+			"It has repaired itself, unless HoldfastFileCorrupt fires. The alert lasts until you delete the directory in which it keeps the old files.",
+		Guide: fileCorrupt,
 	},
 	{
 		Name: "HoldfastFileCorrupt", Severity: health.Critical, For: "5m",

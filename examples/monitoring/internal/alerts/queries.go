@@ -47,7 +47,8 @@ and sum by (cluster) (up{job="holdfast",voter!="no"}) < count by (cluster) (up{j
 
 const remedyElections = "Check for a machine that lacks CPU time, for packet loss, and for a server whose data and side disks both stall."
 
-// trends are the alerts for measurements over several minutes, which a node does not keep, and which do not affect its status.
+// trends are the alerts for the rate or the increase of a counter over several minutes. A node keeps only the totals, so these
+// are not findings, and can fire while its status is healthy.
 var trends = []Alert{
 	{
 		Name: "HoldfastSecondaryInUse", Severity: health.Warning,
@@ -110,44 +111,22 @@ unless on (cluster) max_over_time(health_findings{job="holdfast",kind=~"unreacha
 		Remedy:  "Run `holdfast status` on that node, and check its connection to the servers and to its recursors.",
 	},
 	{
-		Name: "HoldfastChecksCritical", Severity: health.Warning, For: "10m",
-		Expr:    `checks_critical{job="holdfast"} > 0`,
-		Summary: "{{ $value }} health checks are critical",
-		Meaning: "Health checks of a node have been critical for ten minutes, so DNS omits their services.",
-		Remedy:  "Run `holdfast explain` with the name of the service to see the failing check. The node's log names each check that becomes critical.",
-	},
-	{
-		Name: "HoldfastDiskFilling", Severity: health.Warning, For: "10m",
-		Expr: `storage_disk_free{job="holdfast"}
-/ (storage_disk_size{job="holdfast"} > 0) < 0.25
-unless storage_disk_full{job="holdfast"} == 1`,
-		Summary: "the disk of store {{ $labels.store }} has {{ $value | humanizePercentage }} free",
-		Meaning: "Less than a quarter of a data disk is free. The store grows with the data, because it keeps up to three snapshots.",
-		Remedy:  "Check whether the store or other files use the space, and enlarge the disk before new data is refused.",
-		Guide:   sizing,
-	},
-	{
-		Name: "HoldfastClientsTurnedAway", Severity: health.Critical,
-		Expr:    `increase(http_connections_refused{job="holdfast"}[5m]) > 0`,
-		Summary: "{{ $value | humanize }} clients were rejected in five minutes",
-		Meaning: "All connections that the node allows were busy, so new clients received status 429.",
-		Guide:   link{"Connections", "reference/limits.md#connections"},
-	},
-	// The second term covers corruption found at startup, before the first scrape of that process.
-	{
-		Name: "HoldfastCorruptionFound", Severity: health.Warning,
-		Expr: `increase(storage_corruptions{job="holdfast"}[1h]) > 0
-or (storage_corruptions{job="holdfast"} > 0
-unless storage_corruptions{job="holdfast"} offset 1h)`,
-		Summary: "a file of partition {{ $labels.partition }} was found corrupt",
-		Meaning: "A server found a corrupt file in the last hour, so its disk, controller or memory damages data. It has repaired itself, unless it is down or HoldfastFileCorrupt fires.",
-		Guide:   fileCorrupt,
-	},
-	{
 		Name: "HoldfastLogLinesDropped", Severity: health.Warning,
 		Expr:    `increase(log_messages_dropped{job="holdfast"}[10m]) > 0`,
 		Summary: "the log sink {{ $labels.sink }} dropped {{ $value | humanize }} lines in ten minutes",
 		Meaning: "A log sink did not accept lines fast enough, and the engine does not wait for it.",
 		Remedy:  "For a file, check for a stalled or full disk; for a remote sink, its server. If it happens only in bursts, raise max-buffer-size in logs.yaml.",
+	},
+}
+
+// applications are the alerts about what is registered with the cluster. A cluster that reports a failing service works as it
+// should, so that is not a finding.
+var applications = []Alert{
+	{
+		Name: "HoldfastChecksCritical", Severity: health.Warning, For: "10m",
+		Expr:    `checks_critical{job="holdfast"} > 0`,
+		Summary: "{{ $value }} health checks are critical",
+		Meaning: "Health checks of a node have been critical for ten minutes, so DNS omits their services.",
+		Remedy:  "Run `holdfast explain` with the name of the service to see the failing check. The node's log names each check that becomes critical.",
 	},
 }

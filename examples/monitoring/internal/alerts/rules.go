@@ -23,7 +23,8 @@ func Rules() string {
 	return rulesHeader + strings.Join([]string{
 		group("findings", "The problems that holdfast status reports. Each description has the status's own remedy.", slices.Concat([]Alert{remainder}, named)),
 		group("absences", "What a node cannot report.", absences),
-		group("trends", "Measurements over several minutes. Samples are in milliseconds.", trends),
+		group("trends", "Rates over several minutes, which do not affect the status. Samples are in milliseconds.", trends),
+		group("applications", "The health of registered services, which is not that of the cluster.", applications),
 	}, "\n")
 }
 

@@ -35,6 +35,8 @@ func (a Alert) section() string {
 	return fmt.Sprintf("## %s\n\n%s\n\n%s\n\n", a.Name, a.Meaning, advice)
 }
 
+const ofAgents = "[only the host agent](../../docs/reference/findings.md#findings-of-host-agents)"
+
 func kindsSection() string {
 	rows := []string{
 		"## Alerts by finding", "",
@@ -46,8 +48,11 @@ func kindsSection() string {
 		for _, name := range namesFor(kind) {
 			links = append(links, anchor(name))
 		}
-		if slices.Contains(unexported, kind) {
-			links = []string{"Only plans and `holdfast cluster status` report it"}
+		switch {
+		case slices.Contains(Unexported, kind):
+			links = []string{"no alert, because " + ofAgents + " reports it"}
+		case slices.Contains(PartlyExported, kind):
+			links = append(links, "no alert if "+ofAgents+" reports it")
 		}
 		rows = append(rows, fmt.Sprintf("| `%s` | %s | %s |", kind, kind.Title(), strings.Join(links, ", ")))
 	}
