@@ -117,7 +117,7 @@ func TestTokenOfANodeExpires(t *testing.T) {
 func TestTokenOfAnApplicationExpires(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		const accessor = "5f1d3c52-0000-4000-8000-0000000000aa"
+		const accessor = "6f1b0c52-0000-4000-8000-0000000000e1"
 		g := newGameDay(t)
 		// The API cannot create a token in the past.
 		text, _ := json.Marshal(api.ACLToken{AccessorID: accessor, CreateTime: time.Now().Add(-300 * days), ExpirationTime: new(time.Now().Add(days))})

@@ -141,7 +141,7 @@ func (c *Cluster) listenPending(name string) endpoint {
 	if err := store.Create(s.Path, store.Identity{Cluster: cfg.Cluster, Node: name, NodeID: cfg.NodeID, StoreID: s.ID}); err != nil {
 		c.tb.Fatal(err)
 	}
-	cfg.ClusterID, cfg.Stores = "", []node.Store{s}
+	cfg.Stores = []node.Store{s}
 	cfg.Servers = slices.DeleteFunc(slices.Clone(cfg.Servers), func(s node.Server) bool { return s.Name != name })
 	cfg.FindServers, cfg.BootstrapExpect, cfg.Gossip = true, 3, &node.Gossip{}
 	cfg.HTTPAddress = fmt.Sprint("127.0.0.1:", c.net.freePorts(c.tb, 1)[0])
