@@ -106,6 +106,9 @@ type TimelineSpan struct {
 	Until    time.Time `json:"until,omitzero"`
 	// Interrupted means that Until is when the observer stopped. The condition may have lasted longer.
 	Interrupted bool `json:"interrupted,omitempty"`
+	// Outcome is a clause that says what happened at Until, such as "node a writes to its data disk again". It is empty unless
+	// the condition is a finding that is known to be resolved.
+	Outcome string `json:"outcome,omitempty"`
 }
 
 // A TimelineAuthor is the sender of a request.

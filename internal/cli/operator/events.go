@@ -90,7 +90,7 @@ func addKinds(q *api.TimelineQuery, list string) error {
 	return nil
 }
 
-// printEvents prints one line per event, the remedy of each condition that still holds, and the undo of each change.
+// printEvents prints one line per event, the remedy or the outcome of each condition, and the undo of each change.
 func printEvents(page *command.Page, events []api.TimelineEvent) error {
 	for i := range events {
 		e := &events[i]
@@ -111,6 +111,9 @@ func printEvents(page *command.Page, events []api.TimelineEvent) error {
 		fmt.Fprintln(page)
 		if e.Span != nil && e.Span.Ongoing && e.Remedy != "" {
 			printable.Fprintf(page, "    %s\n", e.Remedy)
+		}
+		if e.Span != nil && e.Span.Outcome != "" {
+			printable.Fprintf(page, "    At %s: %s.\n", e.Span.Until.UTC().Format(time.RFC3339), e.Span.Outcome)
 		}
 		if !e.Change.IsZero() {
 			printable.Fprintf(page, "    To undo this: %s\n", e.Change.UndoCommand(e.Partition))

@@ -20,7 +20,7 @@ func TestPrintEvents(t *testing.T) {
 		Events: []api.TimelineEvent{
 			{At: at, Kind: api.TimelineStall, Node: "a", Summary: "it hangs", Span: &api.TimelineSpan{Observer: "a", Until: at.Add(40 * time.Second), Interrupted: true}},
 			{At: at, Kind: api.TimelineFinding, Node: "b", Summary: "it is full", Detail: "0 bytes", Remedy: "Free space.", Span: &api.TimelineSpan{Ongoing: true}},
-			{At: at, Kind: api.TimelineFinding, Summary: "it was full", Remedy: "Free space.", Span: &api.TimelineSpan{Until: at.Add(time.Minute)}},
+			{At: at, Kind: api.TimelineFinding, Summary: "it was full", Remedy: "Free space.", Span: &api.TimelineSpan{Until: at.Add(time.Minute), Outcome: "it has space again"}},
 			{At: at, Kind: api.TimelineQuorum, Summary: "no leader", Span: &api.TimelineSpan{}},
 			{At: at, Kind: api.TimelineDeletion, Summary: "deleted", Author: &api.TimelineAuthor{Accessor: "x", Node: "web", Address: "192.0.2.1"}},
 			{At: at, Kind: api.TimelineCheck, Node: "n\x1b[2J", Summary: "one\ntwo"},
@@ -37,6 +37,7 @@ func TestPrintEvents(t *testing.T) {
 2026-01-02T15:04:05Z  finding     node b: it is full: 0 bytes (ongoing)
     Free space.
 2026-01-02T15:04:05Z  finding     it was full (for 1m0s)
+    At 2026-01-02T15:05:05Z: it has space again.
 2026-01-02T15:04:05Z  quorum      no leader (end unknown)
 2026-01-02T15:04:05Z  deletion    deleted, by token x from 192.0.2.1 through node web
 2026-01-02T15:04:05Z  check       node "n\x1b[2J": "one\ntwo"

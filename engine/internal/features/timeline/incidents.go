@@ -4,6 +4,7 @@
 package timeline
 
 import (
+	"cmp"
 	"slices"
 	"strings"
 
@@ -44,7 +45,8 @@ func incidentsOf(events []api.TimelineEvent) (all []api.Incident) {
 		}
 		all = append(all, incident)
 		if incident.Kind == api.IncidentFailover && e.Span != nil && !e.Span.Until.IsZero() && !e.Span.Interrupted {
-			all = append(all, api.Incident{At: e.Span.Until, Kind: api.IncidentFailback, Node: e.Node, Detail: "no longer reported that " + e.Summary})
+			detail := cmp.Or(strings.TrimPrefix(e.Span.Outcome, "node "+e.Node+" "), "stopped writing a log to its side disk")
+			all = append(all, api.Incident{At: e.Span.Until, Kind: api.IncidentFailback, Node: e.Node, Detail: detail})
 		}
 	}
 	slices.SortStableFunc(all, func(a, b api.Incident) int { return a.At.Compare(b.At) })

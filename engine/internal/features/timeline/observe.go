@@ -41,6 +41,7 @@ type group struct {
 func (t *Timeline) Observe(now time.Time, s Sample) {
 	t.drain()
 	peers := t.cfg.Peers()
+	led := t.observer.leaderships()
 	elections, changes := t.observer.observeGroups(now, &s)
 	present := slices.Concat(stalls(now, s.Report), findings(now, s.Report, peers), t.refusals(s.Report), t.observer.usage.observe(now, &s))
 	for _, e := range changes {
@@ -51,10 +52,20 @@ func (t *Timeline) Observe(now time.Time, s Sample) {
 		t.publishLocked(record{TimelineEvent: e})
 	}
 	if !t.mu.exited {
-		t.trackLocked(now, present)
+		t.trackLocked(now, situation{present: present, peers: peers, deposed: t.observer.leaderships() < led})
 	}
 	t.mu.Unlock()
 	t.wake(now, peers)
+}
+
+// leaderships counts the partitions that this server led in the latest sample.
+func (o *observer) leaderships() (n int) {
+	for _, g := range o.groups {
+		if g.leads {
+			n++
+		}
+	}
+	return n
 }
 
 // observeGroups returns new leaders, and the changes of membership. Only a leader reports those, because another server may
@@ -148,7 +159,7 @@ func findings(now time.Time, self *api.NodeStores, peers []Peer) (all []conditio
 		nodes = append(nodes, node)
 	}
 	for _, f := range health.Judge(nodes, now).Findings {
-		c := condition{settles: !isDiskFault(f.Kind), event: api.TimelineEvent{
+		c := condition{settles: !isDiskFault(f.Kind), critical: f.Severity == health.Critical, event: api.TimelineEvent{
 			At: f.Since, Kind: api.TimelineFinding, Node: f.Node, Partition: f.Partition, Subject: string(f.Kind),
 			Summary: f.Summary, Detail: f.Detail, Remedy: f.Remedy,
 		}}

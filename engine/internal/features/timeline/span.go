@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // An ordinary election, restart or start of a cluster causes findings too.
@@ -26,6 +27,8 @@ type condition struct {
 	event api.TimelineEvent
 	// settles means that it is recorded only if it lasts for settleTime, and beyond startTime.
 	settles bool
+	// critical means that it is a critical finding.
+	critical bool
 }
 
 // A span is a present condition.
@@ -35,14 +38,40 @@ type span struct {
 	updated time.Time
 }
 
-// trackLocked begins, updates and ends spans, so that they are the given conditions.
-func (t *Timeline) trackLocked(now time.Time, present []condition) {
-	for key := range t.mu.spans {
-		if !slices.ContainsFunc(present, func(c condition) bool { return c.key == key }) {
-			t.endSpanLocked(key, now, false)
+// A situation is what a server observes at one moment.
+type situation struct {
+	present []condition
+	peers   []Peer
+	// deposed means that the server has just lost a leadership, and with it the findings that only a leader has.
+	deposed bool
+}
+
+// outcome says what has happened to a condition that the server self has stopped observing. It is empty unless that is a
+// resolved finding: one also disappears when it is reworded, when a worse one hides it, or when its node is removed.
+func (s situation) outcome(self string, e *api.TimelineEvent) string {
+	succeeds := func(c condition) bool { return c.event.Node == e.Node && (c.critical || c.event.Subject == e.Subject) }
+	responds := func(p Peer) bool { return p.Name == e.Node && p.Reachable }
+	switch {
+	case e.Kind != api.TimelineFinding && e.Kind != api.TimelineQuorum, s.deposed, slices.ContainsFunc(s.present, succeeds):
+		return ""
+	case e.Node == "":
+		return "the cluster " + health.Kind(e.Subject).Outcome()
+	case e.Node == self:
+		return "node " + e.Node + " " + health.Kind(e.Subject).Outcome()
+	case slices.ContainsFunc(s.peers, responds): // from now on, it reports its own findings
+		return "node " + e.Node + " " + health.Unreachable.Outcome()
+	}
+	return ""
+}
+
+// trackLocked begins, updates and ends spans, so that they are the present conditions.
+func (t *Timeline) trackLocked(now time.Time, seen situation) {
+	for key, s := range t.mu.spans {
+		if !slices.ContainsFunc(seen.present, func(c condition) bool { return c.key == key }) {
+			t.endSpanLocked(key, api.TimelineSpan{Until: now, Outcome: seen.outcome(t.cfg.Node, &s.record.TimelineEvent)})
 		}
 	}
-	for _, c := range present {
+	for _, c := range seen.present {
 		s := t.mu.spans[c.key]
 		if s == nil {
 			s = &span{record: record{TimelineEvent: c.event, Run: t.run}, seen: now}
@@ -74,13 +103,14 @@ func (s *span) due(now, started time.Time, c *condition) bool {
 	return c.event.Detail != s.record.Detail && age >= 2*s.updated.Sub(s.seen)
 }
 
-func (t *Timeline) endSpanLocked(key string, now time.Time, interrupted bool) {
+func (t *Timeline) endSpanLocked(key string, end api.TimelineSpan) {
 	r := t.mu.spans[key].record
 	delete(t.mu.spans, key)
 	if r.ID == "" {
 		return
 	}
-	r.Span = &api.TimelineSpan{Observer: t.cfg.Node, Until: now.UTC(), Interrupted: interrupted}
+	end.Observer, end.Until = t.cfg.Node, end.Until.UTC()
+	r.Span = &end
 	r.Version++
 	t.publishLocked(r)
 }

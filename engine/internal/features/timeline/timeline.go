@@ -146,7 +146,7 @@ func (t *Timeline) Exit(summary, detail string) {
 	}
 	t.mu.exited = true
 	for key := range t.mu.spans {
-		t.endSpanLocked(key, now, true)
+		t.endSpanLocked(key, api.TimelineSpan{Until: now, Interrupted: true})
 	}
 	t.publishLocked(record{Version: 1, TimelineEvent: api.TimelineEvent{
 		ID: exitID(t.run), At: now, Kind: api.TimelineExit, Node: t.cfg.Node, Summary: summary, Detail: detail,

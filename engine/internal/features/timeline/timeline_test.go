@@ -179,7 +179,7 @@ func TestWhenAFindingBegins(t *testing.T) {
 			began := epoch.Add(tc.from)
 			s.mu.Lock()
 			for now := began; now.Sub(began) < tc.length; now = now.Add(time.Second) {
-				s.trackLocked(now, findings(now, report, nil))
+				s.trackLocked(now, situation{present: findings(now, report, nil)})
 			}
 			s.mu.Unlock()
 			found := slices.ContainsFunc(s.read(api.TimelineFinding).Events, func(e api.TimelineEvent) bool {
@@ -382,7 +382,7 @@ func TestExchange(t *testing.T) {
 		}
 		a.Record(api.TimelineEvent{Kind: api.TimelineRepair, Summary: "on a"})
 		b.mu.Lock()
-		b.trackLocked(time.Now(), []condition{{key: "k", event: api.TimelineEvent{Kind: api.TimelineStall}}})
+		b.trackLocked(time.Now(), situation{present: []condition{{key: "k", event: api.TimelineEvent{Kind: api.TimelineStall}}}})
 		b.mu.Unlock()
 		if got := read(); len(got.Missing) > 0 || !got.Events[0].Span.Ongoing {
 			t.Errorf("while b runs: %+v", got)
