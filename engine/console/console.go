@@ -4,6 +4,7 @@
 package console
 
 import (
+	"cmp"
 	"slices"
 	"strconv"
 	"sync"
@@ -21,6 +22,8 @@ type Config struct {
 	// Peer reaches the other servers. Without it, only this node's page is served.
 	Peer   Peers
 	Logger hclog.Logger
+	// Datacenter is the one whose bookmarks of Consul's UI the console opens; dc1 by default.
+	Datacenter string
 }
 
 // Console samples a node's metrics and serves /ui. It runs one goroutine, which Close stops.
@@ -28,6 +31,7 @@ type Console struct {
 	source  Source
 	peer    Peers
 	node    string
+	dc      string
 	writes  *Latency
 	log     hclog.Logger
 	started time.Time
@@ -49,7 +53,7 @@ func Start(cfg Config) *Console {
 	now := time.Now()
 	c := &Console{
 		source: cfg.Source, peer: cfg.Peer, writes: cfg.Writes, log: cfg.Logger, started: now,
-		boot: strconv.FormatInt(now.UnixNano(), 36),
+		boot: strconv.FormatInt(now.UnixNano(), 36), dc: cmp.Or(cfg.Datacenter, "dc1"),
 		stop: make(chan struct{}), done: make(chan struct{}),
 	}
 	if c.writes == nil {

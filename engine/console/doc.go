@@ -3,8 +3,9 @@
 
 // Package console serves the web console.
 //
-// /ui is a static application (assets/app). It shows the cluster's health, services, keys, sessions and ACLs, and gets all
-// of them from the public HTTP API with the user's token. The console has no permissions of its own.
+// /ui is a static application (assets/app). It shows the cluster's health, services, nodes, keys, sessions and ACLs, and gets
+// all of them from the public HTTP API with the user's token. The console has no permissions of its own. The paths of Consul's
+// UI redirect to its pages.
 //
 // One section, which /ui/node also opens, shows a server in detail. It polls /ui/data every second for the server's state
 // and new samples, and draws the charts with uPlot. With ?node=NAME, any other server forwards that request.

@@ -41,7 +41,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	default:
 		a := assetsByURL[r.URL.Path]
 		if a == nil {
-			http.Error(w, fmt.Sprintf("there is nothing at %s; the console is at /ui", r.URL.Path), http.StatusNotFound)
+			c.redirect(w, r)
 			return
 		}
 		h.Set("Content-Type", a.mime)
@@ -49,6 +49,16 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 		h.Set("Content-Length", strconv.Itoa(len(a.body)))
 		_, _ = w.Write(a.body) // fails only if the client disconnected
 	}
+}
+
+// redirect serves a path that is not the console's own.
+func (c *Console) redirect(w http.ResponseWriter, r *http.Request) {
+	page, ok := bookmarked(r.URL, c.dc)
+	if !ok {
+		http.Error(w, fmt.Sprintf("there is nothing at %s; the console is at /ui", r.URL.Path), http.StatusNotFound)
+		return
+	}
+	http.Redirect(w, r, "/ui"+page, http.StatusFound)
 }
 
 func respond(w http.ResponseWriter, mime string, body []byte) {

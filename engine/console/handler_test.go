@@ -45,6 +45,8 @@ func TestRoutes(t *testing.T) {
 		{"GET", "/ui/assets/console.css", 404, "text/plain; charset=utf-8"},
 		{"GET", "/ui/assets/../console.go", 404, "text/plain; charset=utf-8"},
 		{"GET", "/ui/nothing", 404, "text/plain; charset=utf-8"},
+		{"GET", "/ui/~team", 404, "text/plain; charset=utf-8"},
+		{"GET", "/ui/dc1/nodes", 302, "text/html; charset=utf-8"},
 		{"POST", "/ui", 405, "text/plain; charset=utf-8"},
 		{"DELETE", "/ui/data", 405, "text/plain; charset=utf-8"},
 	} {

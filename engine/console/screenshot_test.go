@@ -55,6 +55,13 @@ func TestBrowserScreenshot(t *testing.T) {
 	} else if err := os.WriteFile("screenshot.png", run(p, chromedp.CaptureScreenshot()), 0o644); err != nil {
 		t.Fatal(err)
 	}
+
+	c.Data(leader).Thaw()
+	p.shows("Node " + leader + " writes to its data disk again.")
+	p.press("Timeline")
+	p.shows("The newest event is first.")
+	p.shows("Node " + leader + " writes to its data disk again.")
+	p.keep("timeline-outcome")
 }
 
 // pictureDir returns the directory of the cluster. The picture shows its path, so with -update it has a short, fixed name.

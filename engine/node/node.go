@@ -201,7 +201,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline, listening bool
 	}
 	first := n.partitions[0]
 	surveyor := n.newSurveyor()
-	n.console = console.Start(console.Config{Source: n, Peer: surveyor, Writes: &n.writes, Logger: n.log.Named("console")})
+	n.console = console.Start(console.Config{Source: n, Peer: surveyor, Writes: &n.writes, Logger: n.log.Named("console"), Datacenter: cfg.datacenter()})
 	n.startTimeline()
 	n.front.Every(time.Second, n.measure)
 	n.front.StartGossip(frontend.RoleServer, n.services, cfg.Stores[0].Path, first.members.Others, func() bool { return first.State().Level() >= kv.Level10 })

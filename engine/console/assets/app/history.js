@@ -41,7 +41,7 @@
       return r.After || r.Before && (deletes(r) || sweeps(r)) ? diff(r.Before, r.After, r.Lines) : "The value is no longer in the history.";
     };
     const token = (r) => r.Accessor ? link(r.Accessor, "history", { ...same, accessor: r.Accessor }) : mono("no token");
-    const by = (r) => [r.Description ? [r.Description, note(token(r))] : token(r), note(r.Address && "from " + r.Address), note(r.Node && "through " + r.Node)];
+    const by = (r) => [r.Description ? [r.Description, note(token(r))] : token(r), note(r.Address && ["from ", address(r.Address)]), note(r.Node && "through " + r.Node)];
     const columns = {
       Time: (r) => h("time", { datetime: r.Time }, r.Time), Action: (r) => r.Action,
       By: by, Change: change,

@@ -178,7 +178,7 @@
     };
     return table({
       Node: ([{ server: { Node: node } }]) => (node === n.name ? [node, " ", tags(["this node"])] : link(node, "node", { node })),
-      "Server address": ([{ server }]) => mono(server.Address),
+      "Server address": ([{ server }]) => address(server.Address),
       Vote: (row) => (row.some(({ server }) => server.Voter) ? "voter" : "non-voter"),
       "Leader of": (row) => row.filter(({ p, server }) => p.leader === server.Node).map(({ p }) => p.name).join(", ") || unknown,
       Log: sameOrEach(lag),

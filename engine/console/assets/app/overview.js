@@ -12,7 +12,6 @@
     "side unhealthy": ["warn", "side disk unhealthy"], "disk hangs": ["bad", "data disk hangs"], "disk fails": ["bad", "data disk failing"],
   };
   const memberStates = { 1: ["ok", "alive"], 2: ["warn", "leaving"], 3: ["", "left"], 4: ["bad", "failed"] };
-  const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 
   function tiles(c) {
     const has = (kind) => c.health.findings.some((f) => f.kind === kind);
@@ -37,7 +36,7 @@
   function servers(c) {
     const lines = (s, render) => s.disks.length > 0 ? s.disks.map((d) => h("div", null, render(d))) : "–";
     return table({
-      Server: (s) => [s.error ? s.name : link(s.name, "node", { node: s.name }), note(s.address)],
+      Server: (s) => [s.error ? s.name : link(s.name, "node", { node: s.name }), note(address(s.address))],
       Status: (s) => s.verdict ? dot(s.verdict.tone, s.verdict.word) : s.error ? dot("bad", "unreachable") : "responds",
       Role: (s) => !s.error && Object.values(c.leaders).includes(s.name) ? "leader" : s.voter ? "voter" : "non-voter",
       Version: (s) => s.error ? "–" : [s.version, h("span", { class: "note" }, "started ", ago(s.started_at, c.at))],
@@ -50,7 +49,7 @@
     const head = h("header", { class: "title" }), verdict = h("p", { class: "verdict", role: "status" }, "Contacting the servers…"), glance = h("div"), problems = h("ul", { class: "findings" });
     const serverTable = h("div"), history = h("div"), source = h("p", { class: "hint" });
     const clients = new List("client node", {
-      Node: (m) => [m.Name, note(m.Addr)], Status: (m) => dot(...(memberStates[m.Status] ?? ["", "unknown"])), Version: (m) => (m.Tags.build ?? "").replace(/.*:holdfast-/, ""),
+      Node: (m) => [nodeLink(m.Name), note(address(m.Addr))], Status: (m) => dot(...(memberStates[m.Status] ?? ["", "unknown"])), Version: (m) => (m.Tags.build ?? "").replace(/.*:holdfast-/, ""),
     }, (m) => m.Name + " " + m.Addr);
     const view = {
       section: "overview", title: "Overview", every: 1000,

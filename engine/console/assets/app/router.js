@@ -7,6 +7,14 @@
 let currentView = null;
 let previousRoute = "#/"; // where a login returns to
 
+// A bookmark of another datacenter leads here; see bookmarks.go.
+views.elsewhere = ({ place, local, page = "" }) => ({
+  title: "Another datacenter", refresh() {},
+  element: h("div", null, h("h1", null, "Another datacenter"),
+    h("p", { class: "verdict" }, `This bookmark is for ${place}, but this console shows only ${local}. Open it at the address of a node in ${place}.`),
+    h("a", { href: "#" + page.slice(1) }, `Open the same page in ${local}`)),
+});
+
 function navigate() {
   const [, name, search] = location.hash.match(/^#?\/?([^?]*)\??(.*)$/s);
   const first = currentView === null;

@@ -5,15 +5,10 @@
 "use strict";
 
 (() => {
-  const tones = { critical: "bad", warning: "warn", passing: "ok" }, order = Object.keys(tones);
-  const worst = (checks) => order.find((status) => checks.some((c) => c.Status === status)) ?? "passing";
-  const byStatus = (a, b) => order.indexOf(a.status) - order.indexOf(b.status);
-
-  const counts = (s) => order.filter((status) => s[status] > 0).map((status) => h("div", null, dot(tones[status], `${count(s[status])} ${status}`)));
-
-  views.services = () => {
-    const list = new List("service", { Service: (s) => link(s.name, "service", { name: s.name }), Instances: counts, Tags: (s) => tags(s.tags) },
+  views.services = ({ find = "" }) => {
+    const list = new List("service", { Service: (s) => link(s.name, "service", { name: s.name }), Instances: statusCounts, Tags: (s) => tags(s.tags) },
       (s) => [s.name, ...s.tags].join(" "));
+    list.filter.value = find;
     return {
       section: "services", title: "Services", every: 3000, element: h("div", null, h("h1", null, "Services"), list.element),
       async refresh() {
@@ -23,8 +18,6 @@
       },
     };
   };
-
-  const check = (c) => h("div", { class: "check" }, dot(tones[c.Status] ?? "", `${c.Name || c.CheckID}: ${c.Status}`), note(c.Notes), c.Output ? h("pre", null, c.Output) : null);
 
   // reason formats a part of the explanation of DNS. The server has made the decision and written the text.
   const reason = (r) => [r.text, r.since && ` since ${instant(r.since)}`, r.remedy && `. ${r.remedy}`].filter(Boolean).join("");
@@ -42,13 +35,13 @@
     (error) => ({ instances: [], heading: `DNS cannot be explained. ${explain(error)}`, notes: [] }));
 
   views.service = ({ name = "" }) => {
-    const address = (e) => `${e.Service.Address || e.Node.Address}:${e.Service.Port}`;
     const key = (node, id) => JSON.stringify([node, id]);
     let explained = new Map();
     const list = new List("instance", {
-      Instance: (e) => [e.Service.ID, note(`on ${e.Node.Node}`)], Address: (e) => mono(address(e)), Tags: (e) => tags(e.Service.Tags),
+      Instance: (e) => [instanceLink(e.Node.Node, e.Service.ID), note(["on ", nodeLink(e.Node.Node)])],
+      Address: (e) => address(addressOf(e.Node, e.Service)), "Tags, meta": (e) => labels(e.Service),
       Checks: (e) => e.Checks?.length ? e.Checks.map(check) : dot("", "no checks"), DNS: (e) => inDNS(explained.get(key(e.Node.Node, e.Service.ID))),
-    }, (e) => [e.Service.ID, e.Node.Node, address(e), e.status, ...(e.Service.Tags ?? [])].join(" "));
+    }, (e) => [e.Service.ID, e.Node.Node, addressOf(e.Node, e.Service), e.status, ...(e.Service.Tags ?? []), ...pairs(e.Service.Meta), ...pairs(e.Node.Meta)].join(" "));
     const notes = h("p", { class: "hint" });
     return {
       section: "services", title: name, every: 3000, element: h("div", null, h("h1", null, link("Services", "services"), " / ", name), list.element, notes),

@@ -8,7 +8,7 @@ views.sessions = ({ partition, find = "" }) => {
   const checks = (s) => [...(s.NodeChecks ?? []), ...(s.ServiceChecks ?? []).map((c) => c.ID)].join(", ");
   const list = new List("session", {
     Session: (s) => [s.Name || "(no name)", h("span", { class: "note mono" }, s.ID)],
-    Node: (s) => s.Node,
+    Node: (s) => nodeLink(s.Node),
     "Expires on": (s) => [s.TTL && `TTL ${s.TTL}`, checks(s) && `failure of ${checks(s)}`].filter(Boolean).join(", or ") || "request only",
     Behavior: (s) => s.Behavior,
     Locks: (s) => s.keys.length > 0 ? s.keys.map((key) => h("div", null, link(key, "key", { key, partition }))) : "none",

@@ -24,6 +24,8 @@
   // The form that holdfast events prints, and that every command and form accepts.
   const time = (at) => h("time", { datetime: at, title: new Date(at).toString() }, instant(at));
 
+  const outcome = ({ span }) => span?.outcome && h("div", null, dot("ok", capitalize(span.outcome) + "."));
+
   const undo = ({ change, partition }) => change && link(`Undo change ${change}`, "undo", { change, partition });
 
   const restore = (e) => e.restore && [note("To restore the earlier version:"), h("pre", { class: "command", tabindex: 0 }, e.restore)];
@@ -41,9 +43,9 @@
       Time: (e) => [time(e.at), lasted(e)],
       Kind: (e) => link(e.kind, "timeline", { kind: e.kind, node, subject, accessor }),
       Node: (e) => (e.node ? link(e.node, "timeline", { kind, node: e.node, subject, accessor }) : "–"),
-      Event: (e) => [e.summary[0].toUpperCase() + e.summary.slice(1), e.detail ? ": " + e.detail : "", ".",
+      Event: (e) => [capitalize(e.summary), e.detail ? ": " + e.detail : "", ".", outcome(e),
         note(e.author && [author(e.author), " ", e.author.accessor && !accessor && link("All events of this token", "timeline", { accessor: e.author.accessor })]), note(e.span?.ongoing && e.remedy), note(undo(e)), restore(e)],
-    }, (e) => [e.kind, e.node, e.summary, e.detail, e.author && author(e.author)].join(" "));
+    }, (e) => [e.kind, e.node, e.summary, e.detail, e.span?.outcome, e.author && author(e.author)].join(" "));
     const selection = [kind && `of the kind ${kind}`, node && `about node ${node}`, subject && `about ${subject}`, accessor && `by the token ${accessor}`].filter(Boolean);
     const notes = h("div");
     return {

@@ -18,7 +18,7 @@
     const prefixes = u.other_prefixes ? [...u.prefixes, { ...u.other_prefixes, other: true }] : u.prefixes;
     return section(`Server ${u.node}`,
       h("p", { class: "hint" }, `Clients hold ${share(bytes, u.memory.used, u.memory.limit)} of memory, and ${share(count, u.descriptors.used, u.descriptors.limit)} file descriptors.`),
-      table({ Client: (c) => [mono(c.name), note(c.kind)], Memory: (c) => bytes(c.memory_bytes), Descriptors: (c) => count(c.descriptors), ...activity }, clients(u), "No clients."),
+      table({ Client: (c) => [address(c.name), note(c.kind)], Memory: (c) => bytes(c.memory_bytes), Descriptors: (c) => count(c.descriptors), ...activity }, clients(u), "No clients."),
       h("p", { class: "hint" }, "Key prefixes. The data is the same on all servers."),
       table({
         Prefix: (p) => (p.other ? "(others)" : p.prefix ? link(p.prefix, "keys", { prefix: p.prefix }) : "(no prefix)"),

@@ -22,6 +22,8 @@ const note = (text) => text ? h("span", { class: "note" }, text) : null;
 // instant shows a timestamp of the API with its zone, in the form that commands and the restore accept.
 const instant = (at) => at.replace(/\.\d+/, "");
 const mono = (text) => h("span", { class: "mono" }, text);
+const address = (text) => h("span", { class: "mono address" }, text);
+const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
 const tags = (all) => h("span", null, (all ?? []).map((tag) => h("span", { class: "tag" }, tag)));
 const field = (label, control) => h("label", { class: "field" }, h("span", null, label), control);
 const section = (title, ...children) => h("section", null, h("h2", null, title), children);
