@@ -12,6 +12,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
@@ -48,6 +49,17 @@ func TestACLWireFormat(t *testing.T) {
 	repeated := g.token("repeated", `key "k" { policy = "deny" } key "k" { policy = "write" }`)
 	g.wants("GET /v1/kv/k", repeated, "", http.StatusForbidden, "Permission denied")
 	g.wants("GET /v1/operator/keyring", g.token("operator", `operator = "write"`), "", http.StatusForbidden, "keyring:read")
+}
+
+// TestKnownDatacenters has been seen to fail with a constant count of 1.
+func TestKnownDatacenters(t *testing.T) {
+	for want, others := range map[string]map[string]httpapi.Elsewhere{
+		"1": nil,
+		"3": {"west": accepting{}, "north": accepting{}},
+	} {
+		g := startGuarded(t, "allow").with(httpapi.Config{Datacenters: others})
+		g.wants("GET /v1/agent/self", "", "", http.StatusOK, `"known_datacenters":"`+want+`"`)
+	}
 }
 
 func TestReportedVersions(t *testing.T) {
