@@ -3,7 +3,7 @@
 FIGURES := $(BIN)/figures
 
 .PHONY: figures figures-build figures-render
-figures: figures-build ## as root, on an idle machine: measure this build and write the figures of performance.md (PARTS=stall,regions; FORCE=1; SMOKE=1)
+figures: figures-build ## as root, on an idle machine: measure this build and write the figures of the manual (PARTS=stall,regions; FORCE=1; SMOKE=1)
 	@$(FIGURES)/figures -bin $(FIGURES) -parts '$(PARTS)' $(if $(FORCE),-force) $(if $(SMOKE),-smoke $(FIGURES)/smoke)
 
 # Without Git's stamp, the binary stays the same when results are written or committed, so that make figures can resume.
@@ -11,7 +11,7 @@ figures-build: deps ## build Holdfast, etcd and the benchmarks for make figures
 	@$(GO) build -buildvcs=false -ldflags '$(LDFLAGS)' -o $(FIGURES)/ ./cmd/holdfast ./test/figures ./test/snapshots ./test/overload
 	@cd test/bench && $(GO) build -buildvcs=false -ldflags '-s -w' -tags peers -o $(FIGURES)/ . ./discovery ./peaks ./etcdpeer
 
-figures-render: ## write the figures of performance.md and README.md from the saved runs
+figures-render: ## write the figures of performance.md, benchmarks.md and README.md from the saved runs
 	@$(GO) run ./test/figures -render
 
 .PHONY: bench

@@ -152,7 +152,7 @@ func TestCollect(t *testing.T) {
 	}
 }
 
-// TestFromOutputToPage follows a row from the benchmark's output through its record to both pages.
+// TestFromOutputToPage follows a row from the benchmark's output through its record to the pages.
 func TestFromOutputToPage(t *testing.T) {
 	runs, err := quantity{}.parse([]byte(`{"rows": [{"unit": "round trips", "topology": {"a_b_ns": 26000000, "a_c_ns": 62000000},
 		"holdfast": {"runs": [{"value": 1.1, "cpu_busy": 0.2}, {"value": 1.2}, {"value": 1.15}]},
@@ -176,7 +176,8 @@ func TestFromOutputToPage(t *testing.T) {
 		{performancePage, "| 29.9 ms (28.6–31.2) | 31.2 ms (28.6–32.5) | 0.96× (0.958–1) | 26 ms | 40 % | 3 |\n"},
 		{performancePage, "Commit `abc`"},
 		{performancePage, "`make figures PARTS=regions` adds them"},
-		{performancePage, "`make figures PARTS=zones` measures them"},
+		{benchmarksPage, "Commit `abc`"},
+		{benchmarksPage, "`make figures PARTS=zones` measures them"},
 		{readmePage, "29.9 ms, which is about equal to 31.2 ms for etcd 3.7 ([method](docs/reference/performance.md#across-regions))"},
 	} {
 		if !strings.Contains(files[tc.page], tc.want) {
@@ -235,9 +236,14 @@ func TestRejectedStepIsExplained(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, want := range []string{"Commit `abc`", "`zone-latency` is left out, because 2 of its runs", "the CPUs were busy."} {
-		if !strings.Contains(files[performancePage], want) {
-			t.Errorf("the page lacks %q", want)
+	for _, tc := range []struct{ page, want string }{
+		{performancePage, "Commit `abc`"},
+		{performancePage, "`cluster` is left out, because 2 of its runs were [rejected](../../contributing/benchmarks.md#"},
+		{benchmarksPage, "`zone-latency` is left out, because 2 of its runs were [rejected](../contributing/benchmarks.md#"},
+		{benchmarksPage, "the CPUs were busy."},
+	} {
+		if !strings.Contains(files[tc.page], tc.want) {
+			t.Errorf("%s lacks %q", tc.page, tc.want)
 		}
 	}
 	for name, text := range files {

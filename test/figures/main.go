@@ -2,9 +2,10 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Command figures measures the current build with the other benchmarks, and writes the generated parts of
-// docs/reference/performance.md and README.md, and the picture of a stall. `make figures` runs it.
+// docs/reference/performance.md, contributing/benchmarks.md and README.md, and the picture of a stall. `make figures`
+// runs it.
 //
-// The page consists of parts (parts.go), and a part of steps. A step repeats one benchmark until enough runs are
+// The pages consist of parts (parts.go), and a part of steps. A step repeats one benchmark until enough runs are
 // accepted (judge.go). Its runs are then saved in the part's file in data/, with the commit and the machine, and the
 // pages are rendered from these files alone (render.go). A step that was already measured with the same binary on the
 // same machine is skipped, even if its runs were rejected, so an interrupted command resumes.

@@ -10,9 +10,10 @@ import (
 	"time"
 )
 
-// A part is one generated section of the page, with one data file.
+// A part is one generated section of a page, with one data file.
 type part struct {
 	name   string
+	page   string
 	steps  []step
 	render func(record) string
 }
@@ -47,19 +48,19 @@ const (
 // parts returns all parts, the most important first.
 func parts() []part {
 	return []part{
-		{"stall", []step{stallStep("cluster"), stallStep("leader")}, renderStall},
-		{"regions", regionSteps(), renderRegions},
-		{"discovery", []step{discoveryStep()}, renderDiscovery},
-		{"idle", idle.steps(), idle.render},
-		{"fleets", fleets.steps(), fleets.render},
-		{"restarts", restarts.steps(), restarts.render},
-		{"deployments", deployments.steps(), deployments.render},
-		{"zones", zoneSteps(), renderZones},
-		{"snapshots", []step{snapshotStep()}, renderSnapshots},
-		{"loopback", []step{loopbackStep()}, renderLoopback},
-		{"slow-disks", slowDiskSteps(), renderSlowDisks},
-		{"peaks", []step{peaksStep()}, renderPeaks},
-		{"overload", []step{overloadStep()}, renderOverload},
+		{"stall", performancePage, []step{stallStep("cluster"), stallStep("leader")}, renderStall},
+		{"regions", performancePage, regionSteps(), renderRegions},
+		{"discovery", performancePage, []step{discoveryStep()}, renderDiscovery},
+		{"idle", performancePage, idle.steps(), idle.render},
+		{"fleets", benchmarksPage, fleets.steps(), fleets.render},
+		{"restarts", benchmarksPage, restarts.steps(), restarts.render},
+		{"deployments", benchmarksPage, deployments.steps(), deployments.render},
+		{"zones", benchmarksPage, zoneSteps(), renderZones},
+		{"snapshots", benchmarksPage, []step{snapshotStep()}, renderSnapshots},
+		{"loopback", performancePage, []step{loopbackStep()}, renderLoopback},
+		{"slow-disks", benchmarksPage, slowDiskSteps(), renderSlowDisks},
+		{"peaks", benchmarksPage, []step{peaksStep()}, renderPeaks},
+		{"overload", benchmarksPage, []step{overloadStep()}, renderOverload},
 	}
 }
 

@@ -15,6 +15,7 @@ import (
 // The generated files, relative to the root of the repository.
 const (
 	performancePage = "docs/reference/performance.md"
+	benchmarksPage  = "contributing/benchmarks.md"
 	readmePage      = "README.md"
 	chartFile       = "docs/reference/stall.svg"
 )
@@ -22,16 +23,20 @@ const (
 // renderPages returns the content of the generated files. The handwritten text comes from the repository at root, and the
 // records from the same paths below data. The content is "" for a file that must not exist.
 func renderPages(root, data string) (files map[string]string, err error) {
-	records, sections := map[string]record{}, map[string]string{}
+	records := map[string]record{}
+	pages := map[string]map[string]string{performancePage: {}, benchmarksPage: {}} // the text of each section
 	for _, p := range parts() {
 		if records[p.name], err = loadRecord(data, p.name); err != nil {
 			return nil, err
 		}
-		sections[p.name] = renderPart(p, records[p.name])
+		pages[p.page][p.name] = renderPart(p, records[p.name])
 	}
-	sections["machine"] = renderOrigins(records)
+	for _, sections := range pages {
+		sections["machine"] = renderOrigins(records)
+	}
+	pages[readmePage] = map[string]string{"figures": renderHeadlines(records)}
 	files = map[string]string{}
-	for name, sections := range map[string]map[string]string{performancePage: sections, readmePage: {"figures": renderHeadlines(records)}} {
+	for name, sections := range pages {
 		text, err := os.ReadFile(filepath.Join(root, name))
 		if err != nil {
 			return nil, err
@@ -89,8 +94,8 @@ func renderPart(p part, rec record) string {
 		case !rec.has(st.name):
 			missing++
 		case len(rec.Steps[st.name]) == 0:
-			paragraphs = append(paragraphs, fmt.Sprintf("The measurement `%s` is left out, because %d of its runs were [rejected](../../contributing/benchmarks.md#updating-the-figures). In the first of them, %s.",
-				st.name, len(rejected), rejected[0]))
+			paragraphs = append(paragraphs, fmt.Sprintf("The measurement `%s` is left out, because %d of its runs were [rejected](%s#updating-the-figures). In the first of them, %s.",
+				st.name, len(rejected), linkFrom(p.page, benchmarksPage), rejected[0]))
 		default:
 			repeated += len(rejected)
 		}
@@ -105,6 +110,11 @@ func renderPart(p part, rec record) string {
 		paragraphs = append(paragraphs, "Some rows have not been measured. "+command+" adds them.")
 	}
 	return strings.Join(paragraphs, "\n\n")
+}
+
+// linkFrom returns the relative link from one page to another.
+func linkFrom(page, target string) string {
+	return strings.Repeat("../", strings.Count(page, "/")) + target
 }
 
 // renderOrigins lists the commits and machines, with the parts that were measured on each.

@@ -1,14 +1,6 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Command overload measures how three servers with TLS, default-deny ACLs, 512 MiB and 1,024 file descriptors each
-// withstand one abusive client. The loads are generated from the route table and the list of listeners (plan.go), and
-// each round has a new cluster. contributing/benchmarks.md describes the loads and what must hold.
-//
-// With -baseline it instead compares the throughput of two binaries or two settings, in alternating pairs of runs.
-//
-// It needs prlimit, and sends traffic only to the nodes that it starts, at addresses in 127.0.77.0/24. The exit code is
-// 1 if a round fails or cannot be run, and 2 for invalid flags.
 package main
 
 import (

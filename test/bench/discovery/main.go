@@ -1,20 +1,6 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Command discovery measures service discovery, sessions and keys on Holdfast and on Consul, and compares the results
-// with Holdfast's targets. Without Consul on PATH, it measures Holdfast alone.
-//
-// Each system runs three servers and four client nodes on loopback addresses, one system after the other. The nodes use
-// mutual TLS, and ACLs deny by default. The load uses a restricted token, net/http as Consul's Go client does, and
-// miekg/dns. Catalog nodes are registered externally and do not gossip.
-//
-// Every response is verified, and errors and elections are counted. An unrelated key is written ten times per second,
-// except while the servers are idle or paused. What these writes and the idle nodes cost is subtracted from CPU times
-// and bytes, down to a tenth of the measured amount.
-//
-// Each result is printed as it arrives. After a workload has failed, the next one gets a new cluster.
-//
-// It exits with 1 if Holdfast had an error or an election. A missed target only shows in the report.
 package main
 
 import (

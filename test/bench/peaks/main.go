@@ -6,6 +6,11 @@
 //
 // Each product runs three servers and a client node with default settings, mutual TLS and default deny. Both clusters run side by
 // side, and take turns: each run of a workload is a pair of measurements, whose order alternates. Every condition gets new clusters.
+//
+// Consul's limits on connections per address are raised, it uses its WAL, and its service mesh and peering are
+// disabled. The load uses one token, and HTTP/1.1 with gzip and without retries, like Consul's Go client. The times
+// that are compared are the medians of the runs. workloads.go describes the peaks. In the condition busy, two processes
+// spin beside the nodes, and in quota, each node has a cgroup with half a CPU.
 package main
 
 import (
