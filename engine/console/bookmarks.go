@@ -20,7 +20,7 @@ func bookmarked(u *url.URL, local string) (page string, ok bool) {
 	}
 	// An admin partition (_), a namespace (~) and a peer (:) can precede the datacenter.
 	dc := slices.IndexFunc(path, func(name string) bool { return strings.IndexAny(name, "_~:") != 0 })
-	if dc < 0 {
+	if dc < 0 || path[dc] == "" {
 		return "", false
 	}
 	scope := slices.DeleteFunc(slices.Clone(path[:dc+1]), func(name string) bool { return name == "_default" || name == "~default" })
@@ -45,7 +45,7 @@ func pageOf(path []string, find string) (page string, known bool) {
 	case (section == "services" || section == "routing-config") && name != "":
 		return fragment("service", url.Values{"name": {name}}), true
 	case section == "nodes" && tab == "lock-sessions":
-		return fragment("sessions", url.Values{"find": {name}}), true
+		return fragment("sessions", url.Values{"node": {name}}), true
 	case section == "nodes" && name != "":
 		return fragment("catalog-node", url.Values{"name": {name}}), true
 	case section == "services", section == "nodes":

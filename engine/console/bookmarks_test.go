@@ -25,7 +25,7 @@ func TestBookmarks(t *testing.T) {
 		"eu/services/web/instances/n/w1/x": "#/instance?id=w1&node=n",
 		"eu/nodes":                         "#/nodes",
 		"eu/nodes/n+1/health-checks":       "#/catalog-node?name=n%2B1",
-		"eu/nodes/n/lock-sessions":         "#/sessions?find=n",
+		"eu/nodes/n/lock-sessions":         "#/sessions?node=n",
 		"eu/kv":                            "#/keys",
 		"eu/kv/create":                     "#/keys",
 		"eu/kv/a/b":                        "#/keys?prefix=a%2Fb%2F",

@@ -100,6 +100,21 @@ func TestBrowserNodes(t *testing.T) {
 		p.shows("This instance is not in the catalog, or ACLs hide it.")
 	})
 
+	t.Run("similar names", func(t *testing.T) {
+		for _, name := range []string{"web-1", "web-10"} {
+			s.call("PUT", "/v1/catalog/register", `{"Node": "`+name+`", "Address": "192.0.2.2", "Service": {"ID": "Web", "Service": "web"}}`)
+			s.call("PUT", "/v1/session/create", `{"Node": "`+name+`", "Name": "held by `+name+`", "NodeChecks": [], "Checks": []}`)
+		}
+		s.call("PUT", "/v1/catalog/register", `{"Node": "web-1", "SkipNodeUpdate": true,
+			"Check": {"CheckID": "alive", "Name": "alive", "ServiceID": "web", "Status": "critical", "Output": "no response"}}`)
+		p := open(t, ctx, s.client+"/ui/dc1/nodes/web-1/lock-sessions", 1280, 900, "light")
+		p.logIn()
+		p.shows("held by web-1")
+		p.until(`!document.body.innerText.includes("web-10")`)
+		run(p, chromedp.Navigate(s.client+"/ui/dc1/services/web/instances/web-1/WEB/health-checks"))
+		p.shows("no response")
+	})
+
 	t.Run("many nodes", func(t *testing.T) {
 		const nodes, batch = 10_000, 100
 		for first := 0; first < nodes; first += batch {

@@ -55,6 +55,9 @@ function kvPath(key, endpoint = "kv") {
   return `/v1/${endpoint}/` + encodeURIComponent(key);
 }
 
+// sameName compares the names of nodes or the IDs of instances, whose case the catalog ignores.
+const sameName = (a, b) => a.toLowerCase() === b.toLowerCase();
+
 // explain describes an error, with its remedy.
 function explain(error) {
   if (!(error instanceof APIError)) return `The node did not respond (${error.message}).`;

@@ -31,6 +31,7 @@
 
   // readNode returns a node with its services and checks. node is null if it does not exist or is hidden.
   async function readNode(name) {
+    if (name === "." || name === "..") throw new APIError(0, `A browser cannot address the node "${name}". Use holdfast catalog.`);
     const [entry, checks] = await Promise.all(["catalog/node-services", "health/node"].map((path) => read(`/v1/${path}/${encodeURIComponent(name)}`, stale)));
     return {
       node: entry.value?.Node, services: entry.value?.Services ?? [], checks: checks.value.map((c) => ({ ...c, status: c.Status })).sort(byStatus),
@@ -39,7 +40,7 @@
   }
 
   // The checks of a node also decide the health of its instances.
-  const checksOf = (service, checks) => checks.filter((c) => !c.ServiceID || c.ServiceID === service.ID);
+  const checksOf = (service, checks) => checks.filter((c) => !c.ServiceID || sameName(c.ServiceID, service.ID));
   const health = (checks) => checks.length > 0 ? dot(checkTones[worst(checks)], worst(checks)) : dot("", "no checks");
   const checkList = () => new List("check", {
     Check: (c) => [c.CheckID, note(c.Type)], "Applies to": (c) => c.ServiceID ? instanceLink(c.Node, c.ServiceID) : "the node",
@@ -67,7 +68,7 @@
         body.hidden = !node;
         patch(head, !node ? missing("node") : facts([
           ["Address", address(node.Address)], ...tagged(node.TaggedAddresses, String), ["ID", node.ID && mono(node.ID)],
-          ["See also", [link("Events", "timeline", { node: node.Node }), ", ", link("sessions", "sessions", { find: node.Node })]],
+          ["See also", [link("Events", "timeline", { node: node.Node }), ", ", link("sessions", "sessions", { node: node.Node })]],
         ]));
         const withStatus = (s) => {
           const own = checksOf(s, found.checks);
@@ -87,7 +88,7 @@
     return {
       section: "nodes", title: id, every: 3000, element: h("div", null, h("h1", null, link("Nodes", "nodes"), " / ", nodeLink(name), " / ", id), head, body),
       async refresh() {
-        const found = await readNode(name), { node } = found, s = found.services.find((service) => service.ID === id);
+        const found = await readNode(name), { node } = found, s = found.services.find((service) => sameName(service.ID, id));
         body.hidden = !s;
         if (!s) {
           patch(head, missing("instance"));

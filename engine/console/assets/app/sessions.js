@@ -4,7 +4,7 @@
 // Sessions, and the keys that they hold.
 "use strict";
 
-views.sessions = ({ partition, find = "" }) => {
+views.sessions = ({ partition, node, find = "" }) => {
   const checks = (s) => [...(s.NodeChecks ?? []), ...(s.ServiceChecks ?? []).map((c) => c.ID)].join(", ");
   const list = new List("session", {
     Session: (s) => [s.Name || "(no name)", h("span", { class: "note mono" }, s.ID)],
@@ -19,11 +19,12 @@ views.sessions = ({ partition, find = "" }) => {
     async refresh() { // only on request, because the server scans all keys for locks
       const [sessions, locks] = await Promise.all([readLatest("/v1/session/list", { partition }), readLatest("/v1/kv/", { recurse: "", locked: "", partition })]);
       const held = Map.groupBy(locks.value ?? [], (entry) => entry.Session);
-      list.show(sessions.value.map((s) => ({ ...s, keys: (held.get(s.ID) ?? []).map((entry) => entry.Key) })), sessions.filtered || locks.filtered);
+      const shown = sessions.value.filter((s) => !node || sameName(s.Node, node));
+      list.show(shown.map((s) => ({ ...s, keys: (held.get(s.ID) ?? []).map((entry) => entry.Key) })), sessions.filtered || locks.filtered);
       return sessions.stale || locks.stale;
     },
   };
-  view.element = h("div", null, h("header", { class: "title" }, h("h1", null, "Sessions and locks"), h("button", { type: "button", onclick: () => update(view) }, "Refresh")),
+  view.element = h("div", null, h("header", { class: "title" }, h("h1", null, node ? [link("Sessions and locks", "sessions", { partition }), " of ", node] : "Sessions and locks"), h("button", { type: "button", onclick: () => update(view) }, "Refresh")),
     partitionLinks("sessions", partition), list.element);
   return view;
 };
