@@ -148,6 +148,9 @@ func mergeHistory(reports []*api.NodeStores) []api.Incident {
 	all = slices.DeleteFunc(all, func(i api.Incident) bool {
 		at := i.At
 		i.At = time.Time{}
+		if i.Kind == api.IncidentFailback { // releases word it differently
+			i.Detail = ""
+		}
 		before, repeated := seen[i]
 		seen[i] = at
 		if i.Kind == api.IncidentDeparture {

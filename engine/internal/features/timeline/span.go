@@ -44,20 +44,28 @@ type situation struct {
 	peers   []Peer
 	// deposed means that the server has just lost a leadership, and with it the findings that only a leader has.
 	deposed bool
+	// begins means that a finding has just begun. It may have taken the place of one that has ended.
+	begins bool
 }
 
 // outcome says what has happened to a condition that the server self has stopped observing. It is empty unless that is a
-// resolved finding: one also disappears when it is reworded, when a worse one hides it, or when its node is removed.
+// resolved finding: one also disappears when it is reworded, when another one hides it, or when its node is removed.
 func (s situation) outcome(self string, e *api.TimelineEvent) string {
 	succeeds := func(c condition) bool { return c.event.Node == e.Node && (c.critical || c.event.Subject == e.Subject) }
 	responds := func(p Peer) bool { return p.Name == e.Node && p.Reachable }
+	kind := health.Kind(e.Subject)
+	needsPeers := kind == health.LinkFailed || kind == health.PartialPartition || kind == health.ClockSkew
 	switch {
 	case e.Kind != api.TimelineFinding && e.Kind != api.TimelineQuorum, s.deposed, slices.ContainsFunc(s.present, succeeds):
 		return ""
+	case s.begins && e.Node == self:
+		return ""
+	case needsPeers && slices.ContainsFunc(s.peers, func(p Peer) bool { return !p.Reachable }):
+		return ""
 	case e.Node == "":
-		return "the cluster " + health.Kind(e.Subject).Outcome()
+		return "the cluster " + kind.Outcome()
 	case e.Node == self:
-		return "node " + e.Node + " " + health.Kind(e.Subject).Outcome()
+		return "node " + e.Node + " " + kind.Outcome()
 	case slices.ContainsFunc(s.peers, responds): // from now on, it reports its own findings
 		return "node " + e.Node + " " + health.Unreachable.Outcome()
 	}
@@ -66,6 +74,9 @@ func (s situation) outcome(self string, e *api.TimelineEvent) string {
 
 // trackLocked begins, updates and ends spans, so that they are the present conditions.
 func (t *Timeline) trackLocked(now time.Time, seen situation) {
+	seen.begins = slices.ContainsFunc(seen.present, func(c condition) bool {
+		return c.event.Kind == api.TimelineFinding && t.mu.spans[c.key] == nil
+	})
 	for key, s := range t.mu.spans {
 		if !slices.ContainsFunc(seen.present, func(c condition) bool { return c.key == key }) {
 			t.endSpanLocked(key, api.TimelineSpan{Until: now, Outcome: seen.outcome(t.cfg.Node, &s.record.TimelineEvent)})

@@ -4,6 +4,7 @@
 package timeline
 
 import (
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -67,11 +68,16 @@ func TestOnlyAResolvedFindingHasAnOutcome(t *testing.T) {
 	worse := moment{problems: []api.Problem{{Kind: string(health.DiskHung), Failing: true}}}
 	leader := having(health.Backup, "it is overdue")
 	leader.leads = true
+	two := moment{problems: slices.Concat(having(health.Lagging, "it lags").problems, having(health.Backup, "it fails").problems)}
+	link := having(health.LinkFailed, "it fails")
+	link.peers = b(false).peers
 	for name, tc := range map[string]struct {
 		during, after moment
 		want          string
 	}{
-		"another finding remains": {having(health.Lagging, "it lags"), having(health.Backup, "it fails"), "node a has caught up with the leader"},
+		"another finding remains": {two, having(health.Backup, "it fails"), "node a has caught up with the leader"},
+		"another takes its place": {having(health.CorruptionKept, "it is kept"), having(health.FileCorrupt, "it is corrupt"), ""},
+		"its link's peer is down": {link, b(false), ""},
 		"it is reworded":          {having(health.Certificate, "it expires"), having(health.Certificate, "it has expired"), ""},
 		"a worse one hides it":    {having(health.DiskSlow, "it is slow"), worse, ""},
 		"the leader is deposed":   {leader, moment{}, ""},
