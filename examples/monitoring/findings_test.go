@@ -96,7 +96,7 @@ func TestFindingsOfAgentsAreKnown(t *testing.T) {
 	for _, m := range regexp.MustCompile(`(\w+) +Kind = "(\w+)"`).FindAllStringSubmatch(readFile(t, root+"internal/shared/health/finding.go"), -1) {
 		values[m[1]] = health.Kind(m[2])
 	}
-	found := map[health.Kind]bool{}
+	found := map[health.Kind]bool{health.NotLocked: true} // an agent has this one from a package that it shares with the engine
 	use := regexp.MustCompile(`string\(health\.(\w+)\)`)
 	err := filepath.WalkDir(root+"hostagent", func(path string, _ fs.DirEntry, err error) error {
 		if err != nil || filepath.Ext(path) != ".go" || strings.HasSuffix(path, "_test.go") {

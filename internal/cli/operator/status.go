@@ -105,7 +105,7 @@ The command fails if no node responds, or if any node reports that the servers' 
 
 // causedByUsage reports whether the usage shows which client or prefix is behind a finding.
 func causedByUsage(f health.Finding) bool {
-	return slices.Contains([]health.Kind{health.Overloaded, health.Limited, health.DataQuota, health.PrefixQuota, health.DiskFull}, f.Kind)
+	return slices.Contains([]health.Kind{health.Overloaded, health.Limited, health.TurnedAway, health.DataQuota, health.PrefixQuota, health.DiskFull}, f.Kind)
 }
 
 // exitDegraded is the exit code of status -check for a cluster that accepts writes and needs attention.

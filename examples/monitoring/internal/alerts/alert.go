@@ -51,7 +51,7 @@ var (
 	// Unexported are found only by an agent.
 	Unexported = []health.Kind{health.IOTimeout, health.Overridden}
 	// PartlyExported are also found by an engine, in other cases.
-	PartlyExported = []health.Kind{health.Certificate, health.BootDisk}
+	PartlyExported = []health.Kind{health.Certificate, health.BootDisk, health.NotLocked}
 )
 
 // namesFor returns the alerts, other than the remainder, that a kind of finding can fire.
