@@ -47,3 +47,16 @@ func TestJudgeProblems(t *testing.T) {
 		t.Errorf("%+v, want %+v", got, want)
 	}
 }
+
+// The machine of a test, like a laptop, may have little free space.
+func TestFillingDiskLeavesTheHeadline(t *testing.T) {
+	for _, f := range fixtures() {
+		want := health.OwnHeadline(&f.stores, noon)
+		for i := range f.stores.Stores {
+			f.stores.Stores[i].FreeBytes = f.stores.Stores[i].SizeBytes / 5
+		}
+		if got := health.OwnHeadline(&f.stores, noon); got != want {
+			t.Errorf("%s: got %+v, want %+v", f.name, got, want)
+		}
+	}
+}

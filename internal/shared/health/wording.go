@@ -145,6 +145,8 @@ func OwnHeadline(report *api.NodeStores, now time.Time) Headline {
 		self.Role = Client
 	}
 	v := Judge([]Node{self}, now)
+	// A disk that is shared with other data may stay three quarters full for years. DiskFull follows in time.
+	v.Findings = slices.DeleteFunc(v.Findings, func(f Finding) bool { return f.Kind == DiskFilling })
 	switch {
 	case len(v.Findings) > 0:
 		return headline(v.Findings)
