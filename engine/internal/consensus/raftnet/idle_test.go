@@ -48,7 +48,7 @@ type pair struct {
 	follower atomic.Pointer[Transport]
 	appends  atomic.Int32 // that the leader has written
 
-	multiplier time.Duration // of raft's timeouts
+	timeout time.Duration // raft's heartbeat timeout
 
 	store *raft.InmemStore // of the follower
 	stop  func()           // stops the follower
@@ -66,16 +66,16 @@ func (c countedConn) Write(b []byte) (int, error) {
 	return c.Conn.Write(b)
 }
 
-func newPair(t *testing.T, multiplier time.Duration) *pair {
+func newPair(t *testing.T, timeout time.Duration) *pair {
 	t.Helper()
-	p := &pair{t: t, pipes: raftnettest.NewPipes("a"), store: raft.NewInmemStore(), multiplier: multiplier}
+	p := &pair{t: t, pipes: raftnettest.NewPipes("a"), store: raft.NewInmemStore(), timeout: timeout}
 	p.startFollower()
 	p.leader, _ = p.start("a", p.pipes, raft.NewInmemStore())
 	servers := []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b", Suffrage: raft.Nonvoter}}
 	if err := p.leader.raft.Load().BootstrapCluster(raft.Configuration{Servers: servers}).Error(); err != nil {
 		t.Fatal(err)
 	}
-	time.Sleep(multiplier * 5 * time.Second)
+	time.Sleep(5 * timeout)
 	return p
 }
 
@@ -90,9 +90,7 @@ func (p *pair) start(id string, stream raft.StreamLayer, store *raft.InmemStore)
 	log, handle := hclog.NewNullLogger(), new(Handle)
 	c := raft.DefaultConfig()
 	c.LocalID, c.Logger = raft.ServerID(id), log
-	c.HeartbeatTimeout *= p.multiplier
-	c.ElectionTimeout *= p.multiplier
-	c.LeaderLeaseTimeout *= p.multiplier
+	c.HeartbeatTimeout, c.ElectionTimeout, c.LeaderLeaseTimeout = p.timeout, p.timeout, p.timeout/2
 	tr := New(Options{
 		Self: peernet.Peer{ID: id, Addr: id}, Raft: handle, Stream: stream, Dial: p.dial, Entry: store.GetLog,
 		LeaseTime: c.LeaderLeaseTimeout, Stalled: func() bool { return false }, OnLeader: func() {}, Logger: log,
@@ -138,7 +136,7 @@ func (p *pair) expectIdle(when string) {
 
 func TestIdleLeaderSendsOnlyHeartbeats(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPair(t, 1)
+		p := newPair(t, time.Second)
 		p.expectIdle("after the election")
 
 		if err := p.leader.raft.Load().Barrier(0).Error(); err != nil {
@@ -156,7 +154,7 @@ func TestIdleLeaderSendsOnlyHeartbeats(t *testing.T) {
 // A released version never confirms, and measures its lag by appends alone.
 func TestReleasedFollowerKeepsItsAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPair(t, 1)
+		p := newPair(t, time.Second)
 		p.follower.Load().NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
 			rpc.Respond(&raft.AppendEntriesResponse{Term: rpc.Command.(*raft.AppendEntriesRequest).Term, Success: true}, nil)
 		})
@@ -193,7 +191,7 @@ func TestFollowerConfirmsOnlyWhatItHasCommitted(t *testing.T) {
 // The choice of a successor and the read lease need recent acknowledgements, however rare heartbeats are.
 func TestAcknowledgementsStayRecentWithLongTimeouts(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		p := newPair(t, 10)
+		p := newPair(t, 10*time.Second)
 		for range 1000 {
 			time.Sleep(17 * time.Millisecond)
 			if age := time.Since(p.leader.Ack("b").Sent); age >= maxReadLease {
