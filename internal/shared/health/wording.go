@@ -138,7 +138,7 @@ func (v Verdict) Headline(node string) Headline {
 	return headline(findings)
 }
 
-// OwnHeadline presents the most urgent findings that a node's own report shows, including notices. It needs no other node.
+// OwnHeadline presents the most urgent findings that a node's own report shows, including most notices. It needs no other node.
 func OwnHeadline(report *api.NodeStores, now time.Time) Headline {
 	self := Node{Name: report.Node, Engine: Running, Report: report}
 	if len(report.Stores) == 0 {
