@@ -43,7 +43,7 @@ bench-snapshots: build ## time to save and restore a million keys, and the effec
 	@$(GO) run ./test/snapshots -holdfast $(BIN)/holdfast $(BENCH_ARGS)
 
 .PHONY: bench-overload
-bench-overload: build ## three servers with 512 MiB and 1,024 descriptors while one client abuses every route and listener (BENCH_ARGS="-loads unread -targets /v1/txn")
+bench-overload: build ## as root: three servers with 512 MiB, 1,024 descriptors and a CPU quota while one client abuses every route and listener (BENCH_ARGS="-loads unread -targets /v1/txn")
 	@$(GO) run ./test/overload -holdfast $(BIN)/holdfast $(BENCH_ARGS)
 
 .PHONY: bench-refresh

@@ -22,6 +22,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/cgroup"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
@@ -37,6 +38,9 @@ type cluster struct {
 	first       int // the last byte of the first node's IP address
 	// small gives the servers caps, TLS and every listener.
 	small, clientNode bool
+	// cpus is the quota of each node, or 0. It keeps a loaded node from taking the CPU time of the others.
+	cpus   float64
+	quotas []cgroup.Group
 
 	nodes []*engine
 	tls   *tls.Config // of an application; nil without TLS
@@ -107,6 +111,14 @@ func (c *cluster) launch(ctx context.Context, wrapper []string, config map[strin
 	argv, err := program.Configure(base+".json", config)
 	if err != nil {
 		return err
+	}
+	if c.cpus > 0 {
+		quota, err := cgroup.New(name, c.cpus)
+		if err != nil {
+			return err
+		}
+		c.quotas = append(c.quotas, quota)
+		argv = quota.Wrap(argv)
 	}
 	p, err := harness.Start(argv, harness.Options{Log: base + ".log", Env: []string{}})
 	if err != nil {
@@ -202,6 +214,9 @@ func (c *cluster) alive() error {
 func (c *cluster) stop() {
 	for _, e := range c.nodes {
 		e.Kill()
+	}
+	for _, quota := range c.quotas {
+		_ = quota.Remove() // the next round reports one that remains
 	}
 	for _, cl := range []*client{c.flooder, c.second} {
 		if cl != nil {

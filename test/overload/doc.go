@@ -1,9 +1,10 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Command overload measures how three servers with TLS, default-deny ACLs, 512 MiB and 1,024 file descriptors each
-// withstand one abusive client. The loads are generated from the route table and the list of listeners (plan.go), and
-// each round has a new cluster.
+// Command overload measures how three servers with TLS, default-deny ACLs, 512 MiB, 1,024 file descriptors and a CPU
+// quota each withstand one abusive client. The loads are generated from the route table and the list of listeners
+// (plan.go), and each round has a new cluster. The quotas need root. Each is a quarter of the CPUs, so the
+// load has the rest to itself, except in the rounds with a client node.
 //
 // With -baseline it instead compares the throughput of two binaries or two settings, in alternating pairs of runs.
 //

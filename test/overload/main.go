@@ -12,12 +12,14 @@ import (
 	"fmt"
 	"os"
 	"os/signal"
+	"runtime"
 	"slices"
 	"strings"
 	"syscall"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/cgroup"
 )
 
 type options struct {
@@ -25,6 +27,7 @@ type options struct {
 	holdfast, baseline, workloads string
 	duration                      time.Duration
 	pairs, connections, rate      int
+	cpus                          float64
 	list, json                    bool
 	settings, baselineSettings    settings
 }
@@ -49,6 +52,7 @@ func main() {
 	o.register(flag.CommandLine)
 	flag.IntVar(&o.connections, "connections", 1100, "`number` of connections to each loaded server; a client node gets twice as many")
 	flag.IntVar(&o.rate, "rate", 1000, "`requests` per second of a generated load; a large request counts once per 64 KiB")
+	flag.Float64Var(&o.cpus, "cpus", float64(runtime.NumCPU())/(servers+1), "CPU `quota` of each node, which needs root; 0 lets the nodes and the load share the CPUs")
 	flag.BoolVar(&o.list, "list", false, "print the selected groups and rounds, and exit")
 	flag.BoolVar(&o.json, "json", false, "print each round as one line of JSON")
 	flag.StringVar(&o.baseline, "baseline", "", "`path` of a binary whose throughput is compared")
@@ -58,8 +62,8 @@ func main() {
 	flag.IntVar(&o.pairs, "pairs", 10, "pairs of runs with -baseline")
 	flag.Parse()
 	rounds, err := plan(targetsOf(httpapi.Routes(), listeners()), o.selection)
-	if err == nil && (flag.NArg() > 0 || o.connections < 1 || o.rate < 1 || o.duration < 0) {
-		err = fmt.Errorf("-connections, -rate and -duration must be positive, and %d arguments are not flags: see -help", flag.NArg())
+	if err == nil && (flag.NArg() > 0 || o.connections < 1 || o.rate < 1 || o.cpus < 0 || o.duration < 0) {
+		err = fmt.Errorf("-connections, -rate, -cpus and -duration must be positive, and %d arguments are not flags: see -help", flag.NArg())
 	}
 	if o.baseline == "" && len(o.settings)+len(o.baselineSettings) > 0 {
 		err = errors.New("-setting and -baseline-setting need -baseline")
@@ -103,6 +107,11 @@ func list(rounds []round) {
 func run(ctx context.Context, o options, rounds []round) error {
 	if _, err := os.Stat(o.holdfast); err != nil {
 		return fmt.Errorf("%w: run make build, or set -holdfast", err)
+	}
+	if o.cpus > 0 {
+		if err := cgroup.Check(); err != nil {
+			return fmt.Errorf("%w: run this as root, or set -cpus 0", err)
+		}
 	}
 	if !o.json {
 		fmt.Println(resultHeader)

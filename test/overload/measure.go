@@ -22,7 +22,7 @@ func measure(ctx context.Context, o options, r round) *result {
 	if r.fixed != nil && o.loads != "" {
 		duration = cmp.Or(o.duration, longRun)
 	}
-	c := &cluster{binary: o.holdfast, first: 1, small: true, clientNode: r.Via == viaClient}
+	c := &cluster{binary: o.holdfast, first: 1, small: true, cpus: o.cpus, clientNode: r.Via == viaClient}
 	defer c.stop()
 	if !res.check("starting the cluster", c.start(ctx)) {
 		return res

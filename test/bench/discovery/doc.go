@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Command discovery measures service discovery, sessions and keys on Holdfast and on Consul, and compares the results
-// with Holdfast's targets. Without Consul on PATH, it measures Holdfast alone.
+// with Holdfast's targets. Without Consul on PATH, it measures Holdfast alone. With -baseline, another binary of
+// Holdfast takes the place of Consul. The target of clients/idle is relative to 0.5.0, and the others to Consul.
 //
 // Each system runs three servers and four client nodes on loopback addresses, one system after the other. The nodes use
 // mutual TLS, and ACLs deny by default. The load uses a restricted token, net/http as Consul's Go client does, and
@@ -43,6 +44,9 @@
 //   - keywatch/restart needs root. It kills all servers, and starts them 5 seconds later with a CPU quota. A failed
 //     watch is repeated after 5 seconds. It counts all connections of the network namespace. Once the fleet has
 //     settled, all its nodes disconnect at once.
+//   - The clients workloads start real client nodes, three for every 1,000 of -size, which also gossip. clients/restart
+//     is like keywatch/restart, without the disconnection. clients/dials counts the dials of the whole network namespace,
+//     a minute after two servers were killed, and subtracts those that the last server makes without client nodes.
 //   - In token/new, each token in use holds a watch at a real client node, and reads at the leader. Those reads are
 //     measured with and without a new token before them.
 //   - idle/cluster measures three servers, and then adds four client nodes. It counts all bytes on the loopback

@@ -74,7 +74,9 @@ func idleCluster(ctx context.Context, t *trial) error {
 		t.record(idleCPU, r.cpu)
 		t.record(idleWakeUps, r.wakeUps)
 		t.record(idleTraffic, r.kilobytes)
-		alone = append(alone, r.kilobytes)
+		if !t.profiling {
+			alone = append(alone, r.kilobytes)
+		}
 	})
 	if err != nil {
 		return err

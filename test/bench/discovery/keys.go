@@ -21,6 +21,8 @@ func keyWorkloads(s size) []workload {
 		{name: "keys/put", title: "puts at all servers", measure: withKeys(accessKeys(putKey))},
 		{name: "keys/get", title: "gets at all servers", measure: withKeys(accessKeys(getKey("")))},
 		{name: "keys/stale-get", title: "stale gets at all servers", measure: withKeys(accessKeys(getKey("?stale")))},
+		{name: "keys/visible", title: "a write reaches a stale watch at a follower", measure: withKeys(visibleAtFollower), targets: goals{visibleAfter: better(1)}},
+		{name: "keys/failover", title: "the leader is killed", measure: withKeys(replaceLeader), targets: goals{firstWrite: better(1)}},
 		{name: "keys/restart", title: "a follower is killed and restarts", measure: withKeys(restart(false)), noProfile: true},
 		{name: "keys/empty-follower", title: "a follower is killed and restarts without its data", measure: withKeys(restart(true)), noProfile: true},
 	}

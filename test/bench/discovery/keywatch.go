@@ -48,7 +48,7 @@ func hostWorkloads(s size) []workload {
 		},
 		{
 			name: "keywatch/restart", title: fleet + "; all servers restart with a CPU quota, once", stage: restartStage, measure: keyWatchRestart,
-			targets: goals{firstWrite: atMost(10_000), lastWatcher: atMost(20_000), newTerms: atMost(1), termsOnLeaving: atMost(0), newConnections: atMost(3)},
+			targets: restartGoals,
 		},
 	}
 }

@@ -21,6 +21,7 @@ import (
 // options holds the parsed command line.
 type options struct {
 	holdfast  string
+	baseline  string
 	systems   []string
 	workloads []workload
 	size      size
@@ -68,6 +69,7 @@ func parse(args []string, stderr io.Writer) (o options, err error) {
 	f := flag.NewFlagSet("discovery", flag.ContinueOnError)
 	f.SetOutput(stderr)
 	f.StringVar(&o.holdfast, "holdfast", "../../bin/holdfast", "`path` of the binary to measure")
+	f.StringVar(&o.baseline, "baseline", "", "`path` of another binary of Holdfast, which takes the place of Consul")
 	systems := f.String("systems", "", "comma-separated `names` of holdfast and consul (default both, or holdfast if consul is not on PATH)")
 	selected := f.String("workloads", "all", "comma-separated `names` of workloads or groups, such as dns,watch/large, or targets for those with their own targets; a name after - is excluded")
 	list := f.Bool("list", false, "list the workloads, and exit")
@@ -88,6 +90,8 @@ func parse(args []string, stderr io.Writer) (o options, err error) {
 	switch {
 	case f.NArg() > 0:
 		return o, fmt.Errorf("unknown argument %q: see -help", f.Arg(0))
+	case o.baseline != "" && *systems != "":
+		return o, errors.New("-baseline selects both systems: remove -systems")
 	case *nodes < 100 || *nodes%100 != 0:
 		return o, fmt.Errorf("-size %d: use a positive multiple of 100", *nodes)
 	case o.runs < 1 || *keys < 0:

@@ -17,7 +17,7 @@ import (
 
 	gocmp "github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/cgroup"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/cgroup"
 )
 
 // smallest returns the options of the smallest size, without Consul. It checks afterwards that no process or file remains.
@@ -53,7 +53,7 @@ func TestWorkloads(t *testing.T) {
 	o := smallest(t)
 	if err := cgroup.Check(); err != nil {
 		t.Logf("the restart with a CPU quota is not tested: %v", err)
-		o.workloads = slices.DeleteFunc(o.workloads, func(w workload) bool { return w.stage == restartStage })
+		o.workloads = slices.DeleteFunc(o.workloads, func(w workload) bool { return w.stage == restartStage || w.stage == clientRestartStage })
 	}
 	for attempt := 1; len(o.workloads) > 0; attempt++ {
 		if attempt > 3 {
@@ -66,7 +66,7 @@ func TestWorkloads(t *testing.T) {
 		for _, res := range r.Workloads {
 			if p := res.Problems[holdfastName]; p.Wrong > 0 {
 				t.Fatalf("%s: %s", res.Name, p)
-			} else if p.Errors == 0 && len(res.Rows) > 1 {
+			} else if p.Errors == 0 && slices.ContainsFunc(res.Rows, func(r *row) bool { return r.figure != slowestWrite }) {
 				o.workloads = slices.DeleteFunc(o.workloads, func(w workload) bool { return w.name == res.Name })
 			}
 		}
@@ -119,7 +119,7 @@ func TestShare(t *testing.T) {
 }
 
 func TestParse(t *testing.T) {
-	o, err := parse([]string{"-workloads", "idle, targets,-read,-dns,-token,-keywatch,-churn,-idle/cluster,-fleet,-session,-watch,watch/large"}, io.Discard)
+	o, err := parse([]string{"-workloads", "idle, targets,-read,-dns,-token,-keywatch,-keys,-churn,-clients,-idle/cluster,-fleet,-session,-watch,watch/large"}, io.Discard)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -136,6 +136,7 @@ func TestParse(t *testing.T) {
 	}
 	for _, args := range [][]string{
 		{"-size", "0"}, {"-size", "150"}, {"-runs", "0"}, {"-keys", "-1"}, {"-duration", "0s"}, {"-time", "-1s"}, {"-systems", "etcd"},
+		{"-systems", "consul", "-baseline", "old"},
 		{"-workloads", "dn"}, {"-workloads", "-dns"}, {"-workloads", ""}, {"extra"},
 	} {
 		if _, err := parse(args, io.Discard); err == nil {

@@ -40,7 +40,7 @@ func measure(ctx context.Context, o options, progress io.Writer) (*report, error
 	}
 	p.report = newReport(o, systems)
 	fmt.Fprint(progress, p.report.heading())
-	for _, stage := range []stage{catalogStage, idleStage, hostStage, restartStage, tokenStage, keyStage, churnStage} {
+	for stage := range stageCount {
 		selected := slices.DeleteFunc(slices.Clone(o.workloads), func(w workload) bool { return w.stage != stage })
 		for i, s := range systems {
 			limited, cancel := p.share(ctx, i == len(systems)-1)

@@ -39,6 +39,7 @@ type row struct {
 	figure
 	Holdfast series `json:"holdfast,omitzero"`
 	Consul   series `json:"consul,omitzero"`
+	Baseline series `json:"baseline,omitzero"`
 	// Ratio is above 1 if Holdfast's median is better. It is nil unless both medians are positive.
 	Ratio   *float64        `json:"ratio,omitempty"`
 	Target  targets.Target  `json:"target"`
@@ -69,10 +70,7 @@ func (r *report) add(w workload, system string, o outcome) *result {
 	res.Problems[system] = o.problems
 	for _, s := range o.samples {
 		row := res.row(w, s.figure)
-		runs := &row.Holdfast
-		if system == consulName {
-			runs = &row.Consul
-		}
+		runs := row.of(system)
 		runs.Runs = append(runs.Runs, s.value)
 		runs.Median = targets.Median(runs.Runs)
 	}
@@ -94,9 +92,27 @@ func (res *result) row(w workload, f figure) *row {
 	return res.Rows[len(res.Rows)-1]
 }
 
+func (r *row) of(system string) *series {
+	switch system {
+	case consulName:
+		return &r.Consul
+	case baselineName:
+		return &r.Baseline
+	}
+	return &r.Holdfast
+}
+
+// peer returns the runs with which Holdfast is compared.
+func (r *row) peer() series {
+	if r.Baseline.Runs != nil {
+		return r.Baseline
+	}
+	return r.Consul
+}
+
 // judge sets the ratio and the verdict. failed means that Holdfast had an error or an election.
 func (r *row) judge(failed bool) {
-	if ours, theirs := r.Holdfast.Median, r.Consul.Median; ours > 0 && theirs > 0 {
+	if ours, theirs := r.Holdfast.Median, r.peer().Median; ours > 0 && theirs > 0 {
 		if r.Ratio = new(theirs / ours); r.Unit.moreIsBetter() {
 			r.Ratio = new(ours / theirs)
 		}
@@ -128,7 +144,11 @@ const rowFormat = "  %-34s %-5s %-27s %-27s %-5s %7s  %-9s %s\n"
 // heading returns the lines that precede the workloads.
 func (r *report) heading() string {
 	var b strings.Builder
-	peer, ok := r.Versions[consulName]
+	peerName := consulName
+	if _, ok := r.Versions[baselineName]; ok {
+		peerName = baselineName
+	}
+	peer, ok := r.Versions[peerName]
 	if !ok {
 		peer = "Consul was not measured"
 	}
@@ -141,7 +161,7 @@ func (r *report) heading() string {
 	b.WriteString("The client nodes of the fleet workloads are simulated for both systems: each has its own TLS connection, token and\n")
 	b.WriteString("subscription (views for Holdfast, gRPC streaming for Consul). They do not gossip, and only the servers' costs count.\n")
 	b.WriteString("So are those of the keywatch workloads, which use views and the relay for Holdfast, and multiplexed RPC for Consul.\n\n")
-	fmt.Fprintf(&b, rowFormat, "", "unit", holdfastName, consulName, "runs", "ratio", "target", "verdict")
+	fmt.Fprintf(&b, rowFormat, "", "unit", holdfastName, peerName, "runs", "ratio", "target", "verdict")
 	return b.String()
 }
 
@@ -160,7 +180,7 @@ func (r *report) write(w io.Writer) error {
 		}
 	}
 	fmt.Fprintf(&b, "\nTargets: %d met, %d missed, %d unknown.\n", verdicts[targets.Met], verdicts[targets.Missed], verdicts[targets.Unknown])
-	for _, system := range []string{holdfastName, consulName} {
+	for _, system := range []string{holdfastName, consulName, baselineName} {
 		if p, ok := totals[system]; ok {
 			fmt.Fprintf(&b, "%s: %s.\n", system, p)
 		}
@@ -181,10 +201,10 @@ func (res *result) String() string {
 		if r.Ratio != nil {
 			ratio = number(*r.Ratio)
 		}
-		runs := fmt.Sprintf("%d/%d", len(r.Holdfast.Runs), len(r.Consul.Runs))
-		fmt.Fprintf(&b, rowFormat, r.Name, r.Unit, r.Holdfast, r.Consul, runs, ratio, formatTarget(r.Target), r.Verdict)
+		runs := fmt.Sprintf("%d/%d", len(r.Holdfast.Runs), len(r.peer().Runs))
+		fmt.Fprintf(&b, rowFormat, r.Name, r.Unit, r.Holdfast, r.peer(), runs, ratio, formatTarget(r.Target), r.Verdict)
 	}
-	for _, system := range []string{holdfastName, consulName} {
+	for _, system := range []string{holdfastName, consulName, baselineName} {
 		if p := res.Problems[system]; p.any() {
 			fmt.Fprintf(&b, "  ! %s: %s\n", system, p)
 		}

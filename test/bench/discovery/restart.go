@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/cgroup"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/cgroup"
 )
 
 var (
@@ -27,13 +27,22 @@ var (
 // restartQuota is the quota of a server, in CPUs. It is fixed, so that a lower idle cost does not make the restart harder.
 const restartQuota = 0.25
 
-// keyWatchRestart kills all servers under a fleet, and starts them with a CPU quota.
+var restartGoals = goals{firstWrite: atMost(10_000), lastWatcher: atMost(20_000), newTerms: atMost(1), termsOnLeaving: atMost(0), newConnections: atMost(3)}
+
 func keyWatchRestart(ctx context.Context, t *trial) error {
+	return t.restartUnder(ctx, len(t.clients)+t.size.hosts(), func(f *keyFleet) error {
+		_, err := f.connect(ctx)
+		return err
+	})
+}
+
+// restartUnder kills all servers under a fleet, and starts them with a CPU quota. connect starts the agents of the fleet.
+func (t *trial) restartUnder(ctx context.Context, agents int, connect func(*keyFleet) error) error {
 	if err := cgroup.Check(); err != nil {
 		return fmt.Errorf("%w: it needs root: %w", errUnsupported, err)
 	}
-	return t.withKeyFleet(ctx, len(t.clients)+t.size.hosts(), watchesPerNode, func(f *keyFleet) error {
-		_, err := f.connect(ctx)
+	return t.withKeyFleet(ctx, agents, watchesPerNode, func(f *keyFleet) error {
+		err := connect(f)
 		if err != nil {
 			return err
 		}
@@ -45,12 +54,12 @@ func keyWatchRestart(ctx context.Context, t *trial) error {
 			}
 		}
 		termBefore, termErr := t.term(ctx)
-		acceptedBefore, err := acceptedConnections()
+		acceptedBefore, err := tcpCounter(acceptedCounter)
 		if err := errors.Join(termErr, err); err != nil {
 			return err
 		}
 		failed := f.restartServers(ctx)
-		accepted, err := acceptedConnections()
+		accepted, err := tcpCounter(acceptedCounter)
 		if err != nil {
 			return errors.Join(failed, err)
 		}
@@ -61,6 +70,9 @@ func keyWatchRestart(ctx context.Context, t *trial) error {
 		}
 		if err := errors.Join(failed, err); err != nil {
 			return err
+		}
+		if agents == len(t.clients) { // real nodes stay connected without watches
+			return nil
 		}
 		return f.disconnect(ctx, term)
 	})
@@ -111,9 +123,11 @@ func (f *keyFleet) restartServers(ctx context.Context) error {
 	return errors.Join(err, profiled(), sleep(ctx, 10*t.duration)) // later elections and connections count too
 }
 
-// acceptedConnections returns how many TCP connections the network namespace has accepted.
-func acceptedConnections() (float64, error) {
-	const file, counter = "/proc/net/snmp", "PassiveOpens"
+// These count the TCP connections that the network namespace has accepted, and that it has tried to open.
+const acceptedCounter, dialedCounter = "PassiveOpens", "ActiveOpens"
+
+func tcpCounter(counter string) (float64, error) {
+	const file = "/proc/net/snmp"
 	text, err := os.ReadFile(file)
 	if err != nil {
 		return 0, err

@@ -5,6 +5,7 @@ package main
 
 import (
 	"context"
+	"fmt"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/product"
 )
@@ -26,9 +27,30 @@ type system interface {
 	keyAgents(t *trial) (startAgent, error)
 }
 
-// findSystems returns Consul before Holdfast, so that each of Holdfast's rows is complete as soon as it is measured.
-func findSystems(ctx context.Context, o options, logf func(string, ...any)) (systems []system, err error) {
-	products, err := product.Find(ctx, o.systems, o.holdfast, logf)
+// baselineName is the name of the system that -baseline selects.
+const baselineName = "baseline"
+
+// A baseline is another version of Holdfast. Its simulated client nodes run this version's code.
+type baseline struct{ system }
+
+// Name implements product.Product.
+func (baseline) Name() string { return baselineName }
+
+// findSystems returns the peer before Holdfast, so that each of Holdfast's rows is complete as soon as it is measured.
+func findSystems(ctx context.Context, o options, logf func(string, ...any)) ([]system, error) {
+	if o.baseline == "" {
+		return findNamed(ctx, o.systems, o.holdfast, logf)
+	}
+	peer, err := findNamed(ctx, []string{holdfastName}, o.baseline, logf)
+	if err != nil {
+		return nil, fmt.Errorf("-baseline: %w", err)
+	}
+	ours, err := findNamed(ctx, []string{holdfastName}, o.holdfast, logf)
+	return append([]system{baseline{peer[0]}}, ours...), err
+}
+
+func findNamed(ctx context.Context, names []string, binary string, logf func(string, ...any)) (systems []system, err error) {
+	products, err := product.Find(ctx, names, binary, logf)
 	for _, p := range products {
 		switch p := p.(type) {
 		case product.Consul:

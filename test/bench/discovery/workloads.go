@@ -28,17 +28,21 @@ type measurement func(context.Context, *trial) error
 type stage int
 
 const (
-	catalogStage stage = iota
-	idleStage          // starts without client nodes
-	hostStage          // has no catalog, so that memory depends on the client nodes alone
-	restartStage       // leaves its servers with a CPU quota
-	tokenStage         // has its own cluster, because hostStage would reuse the memory of its watches
-	keyStage           // has its own cluster, so that memory and restarts depend on the keys alone
-	churnStage         // has a catalog of another size
+	catalogStage     stage = iota
+	idleStage              // starts without client nodes
+	hostStage              // has no catalog, so that memory depends on the client nodes alone
+	restartStage           // leaves its servers with a CPU quota
+	tokenStage             // has its own cluster, because hostStage would reuse the memory of its watches
+	keyStage               // has its own cluster, so that memory and restarts depend on the keys alone
+	churnStage             // has a catalog of another size
+	idleClientsStage       // these three are for clientWorkloads
+	dialStage
+	clientRestartStage
+	stageCount
 )
 
 func (s stage) clientNodes() int {
-	if s == keyStage || s == idleStage {
+	if s == keyStage || s == idleStage || s >= idleClientsStage {
 		return 0
 	}
 	return 4
@@ -95,7 +99,7 @@ func workloads(s size) []workload {
 		w.stage = keyStage
 		all = append(all, w)
 	}
-	return append(all, churnWorkloads(s)...)
+	return slices.Concat(all, churnWorkloads(s), clientWorkloads(s))
 }
 
 func withCatalog(measure measurement) measurement {

@@ -18,8 +18,8 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/cgroup"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/product"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/cgroup"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/cgroup"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/cgroup"
 )
 
 func TestVerdict(t *testing.T) {
