@@ -12,9 +12,9 @@ import (
 func TestSelectRows(t *testing.T) {
 	for args, want := range map[string]string{
 		"":                                  "",
-		"-topology zones":                   "zone-latency zone-throughput zone-memory visible",
+		"-topology zones":                   "zone-latency zone-throughput zone-memory zone-read-memory visible",
 		"-topology regions":                 "latency few-clients throughput large kill return lag hang slow partial",
-		"-topology all":                     "latency few-clients throughput large zone-latency zone-throughput zone-memory kill return lag visible hang slow partial",
+		"-topology all":                     "latency few-clients throughput large zone-latency zone-throughput zone-memory zone-read-memory kill return lag visible hang slow partial",
 		"-topology all -rows elections,lag": "elections lag",
 		"-topology flushes": "flush-50 kill-50 kill-50-disabled flush-120 kill-120 kill-120-disabled flush-250 kill-250 kill-250-disabled " +
 			"flush-400 kill-400 kill-400-disabled flush-1000 kill-1000 kill-1000-disabled",

@@ -76,6 +76,14 @@ func (c etcdClient) Local(ctx context.Context, key string) (string, error) {
 	return string(r.Kvs[0].Value), nil
 }
 
+func (c etcdClient) Count(ctx context.Context, prefix string) (int, error) {
+	r, err := c.client.Get(ctx, prefix, clientv3.WithPrefix(), clientv3.WithSerializable())
+	if err != nil {
+		return 0, err
+	}
+	return len(r.Kvs), nil
+}
+
 func (c etcdClient) Status(ctx context.Context) (Status, error) {
 	// The client's own Status opens a new connection for each call.
 	r, err := clientv3.NewMaintenanceFromMaintenanceClient(clientv3.RetryMaintenanceClient(c.client, c.client.ActiveConnection()), c.client).Status(ctx, "")

@@ -116,6 +116,16 @@ func (c httpClient) Local(ctx context.Context, key string) (string, error) {
 	return string(value), err
 }
 
+func (c httpClient) Count(ctx context.Context, prefix string) (int, error) {
+	body, err := c.do(ctx, http.MethodGet, "/v1/kv/"+prefix+"?recurse&stale", nil)
+	if err != nil {
+		return 0, err
+	}
+	var pairs []struct{}
+	err = json.Unmarshal(body, &pairs)
+	return len(pairs), err
+}
+
 func (c httpClient) Status(ctx context.Context) (Status, error) {
 	body, err := c.do(ctx, http.MethodGet, "/_status/stores", nil)
 	if err != nil {

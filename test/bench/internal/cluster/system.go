@@ -28,6 +28,8 @@ type Client interface {
 	load.Client
 	// Local returns the server's own copy of a value.
 	Local(ctx context.Context, key string) (string, error)
+	// Count reads the keys and values below a prefix from the server's own state, and returns their number.
+	Count(ctx context.Context, prefix string) (int, error)
 	Status(ctx context.Context) (Status, error)
 	// Transfer asks the server, which is the leader, to transfer leadership.
 	Transfer(ctx context.Context, to Status) error

@@ -85,6 +85,10 @@ func Rows() []Row {
 			Unit: Megabytes, Target: Target{Bound: 1, Relative: true}, measure: memory, defaultDeny: true,
 		},
 		{
+			Name: "zone-read-memory", Title: "the same, a minute after every key was read", Topology: cluster.Zones,
+			Unit: Megabytes, Target: Target{Bound: 0.9, Relative: true}, measure: memoryAfterReads, defaultDeny: true,
+		},
+		{
 			Name: "kill", Title: "time without writes after the leader is killed", Topology: cluster.Regions,
 			Unit: Seconds, Target: Target{Bound: 0.75, Relative: true}, measure: killLeader, concurrent: true,
 		},

@@ -6,6 +6,7 @@ package targets
 import (
 	"context"
 	"fmt"
+	"strings"
 	"sync"
 	"time"
 
@@ -60,8 +61,10 @@ func throughput(clients, valueSize int) func(context.Context, *Plan, *cluster.Cl
 	}
 }
 
+const memoryKeys = 100_000
+
 func memory(ctx context.Context, _ *Plan, c *cluster.Cluster) (Sample, error) {
-	spec := load.Spec{Operation: load.Fill, Clients: cluster.Connections, ValueSize: 1000, Keys: 100_000, Timeout: writeTimeout}
+	spec := load.Spec{Operation: load.Fill, Clients: cluster.Connections, ValueSize: 1000, Keys: memoryKeys, Timeout: writeTimeout}
 	r, err := load.Run(ctx, spec, func(int) load.Client { return c.Client(cluster.A) })
 	if err != nil {
 		return Sample{}, err
@@ -72,6 +75,33 @@ func memory(ctx context.Context, _ *Plan, c *cluster.Cluster) (Sample, error) {
 		s.Failure = fmt.Sprintf("%d writes failed: %s", r.Errors, r.FirstError)
 	}
 	return s, err
+}
+
+// memoryAfterReads lists all keys at each server, a thousand at a time, and measures a minute later.
+func memoryAfterReads(ctx context.Context, p *Plan, c *cluster.Cluster) (Sample, error) {
+	const listed = 1000
+	s, err := memory(ctx, p, c)
+	if err != nil || s.Failure != "" {
+		return s, err
+	}
+	for server := range cluster.Size {
+		if _, err := c.Visible(ctx, cluster.A, server, patience); err != nil {
+			return s, err
+		}
+		for first := 0; first < memoryKeys; first += listed {
+			prefix := strings.TrimSuffix(load.Key(first), "000")
+			n, err := c.Client(server).Count(ctx, prefix)
+			if err != nil {
+				return s, err
+			}
+			if n != listed {
+				return s, fmt.Errorf("the prefix %s has %d keys, want %d", prefix, n, listed)
+			}
+		}
+	}
+	sleep(ctx, time.Minute)
+	resident, err := c.Resident()
+	return Sample{Value: float64(resident) / 1e6, Detail: fmt.Sprintf("%.0f MB before the reads", s.Value)}, err
 }
 
 // lag runs three times as long as other rows, because a follower that cannot keep up falls behind gradually.
