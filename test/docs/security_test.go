@@ -68,6 +68,7 @@ func TestSecurity(t *testing.T) {
 	server.answer = "yes"
 	_, err := server.try("holdfast acl bootstrap")
 	server.replace("echo 8 ", "echo "+capture(t, fmt.Sprint(err), `reset index:? (\d+)`)+" ")
+	server.replace("sudo holdfast acl bootstrap", "sudo holdfast acl bootstrap -agent-socket "+c.path("b", "agent.sock"))
 	server.write("new.token", capture(t, server.follow(resetBootstrap), secretID))
 	server.run("holdfast acl token delete -token-file new.token -accessor-id " + lost)
 	ops.until("! holdfast kv get app/greeting")
