@@ -43,7 +43,7 @@ func TestConfirmationCovers(t *testing.T) {
 // A pair is a leader and a non-voting follower, with real rafts.
 type pair struct {
 	t        *testing.T
-	pipes    *raftnettest.Pipes // of the leader
+	pipes    *redirectedPipes // of the leader
 	leader   *Transport
 	follower atomic.Pointer[Transport]
 	appends  atomic.Int32 // that the leader has written
@@ -52,6 +52,17 @@ type pair struct {
 
 	store *raft.InmemStore // of the follower
 	stop  func()           // stops the follower
+}
+
+// redirectedPipes dial the current process of the follower.
+type redirectedPipes struct {
+	*raftnettest.Pipes
+	to atomic.Pointer[raftnettest.Pipes]
+}
+
+// Dial implements raft.StreamLayer.
+func (p *redirectedPipes) Dial(address raft.ServerAddress, timeout time.Duration) (net.Conn, error) {
+	return p.to.Load().Dial(address, timeout)
 }
 
 // countedConn counts the writes of a leader, of which each append needs one.
@@ -68,7 +79,7 @@ func (c countedConn) Write(b []byte) (int, error) {
 
 func newPair(t *testing.T, timeout time.Duration) *pair {
 	t.Helper()
-	p := &pair{t: t, pipes: raftnettest.NewPipes("a"), store: raft.NewInmemStore(), timeout: timeout}
+	p := &pair{t: t, pipes: &redirectedPipes{Pipes: raftnettest.NewPipes("a")}, store: raft.NewInmemStore(), timeout: timeout}
 	p.startFollower()
 	p.leader, _ = p.start("a", p.pipes, raft.NewInmemStore())
 	servers := []raft.Server{{ID: "a", Address: "a"}, {ID: "b", Address: "b", Suffrage: raft.Nonvoter}}
@@ -80,8 +91,9 @@ func newPair(t *testing.T, timeout time.Duration) *pair {
 }
 
 func (p *pair) startFollower() {
-	p.pipes.To = raftnettest.NewPipes("b")
-	follower, stop := p.start("b", p.pipes.To, p.store)
+	pipes := raftnettest.NewPipes("b")
+	p.pipes.to.Store(pipes)
+	follower, stop := p.start("b", pipes, p.store)
 	p.follower.Store(follower)
 	p.stop = stop
 }
