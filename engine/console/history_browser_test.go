@@ -4,6 +4,7 @@
 package console_test
 
 import (
+	"errors"
 	"net/url"
 	"strings"
 	"testing"
@@ -18,6 +19,14 @@ func TestBrowserHistory(t *testing.T) {
 	ctx, s := browser(t), newSite(t)
 	cluster.Eventually(t, "the history", func() error {
 		_, err := s.try("GET", "/v1/kv-history/?recurse", "")
+		return err
+	})
+	// Until the token is stored, its changes have no accessor ID, and form a run of their own.
+	cluster.Eventually(t, "the stored token", func() error {
+		tokens, err := s.try("GET", "/v1/acl/tokens?stale", "")
+		if err == nil && !strings.Contains(tokens, "Initial Management Token") {
+			return errors.New("it is not listed")
+		}
 		return err
 	})
 	path := "/v1/kv/" + url.PathEscape("app/../"+markup+"?#%")
