@@ -1,0 +1,107 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package migrateproto
+
+import (
+	"net/http"
+	"strings"
+	"time"
+)
+
+// A move is a migration of a running fleet. Client nodes stand in front of Consul's agents, and the phase tells them which
+// cluster serves:
+//
+//	Preparing ──▶ Switching ──▶ Switched ──▶ Finalized
+//	  ▲  ▲            │            │
+//	  │  └────────────┘            ▼
+//	  └─────────────────────── Returning
+//
+// Safety does not depend on when a node learns the phase. Holdfast accepts writes only in Switched and Finalized, and Consul is
+// fenced before Switched begins, and until it has ended.
+
+// MovePath is the route of the move. GET returns the Move, and PUT takes a Step and returns the new Move. A client node may read
+// it for itself without a token. With ?after=REVISION, GET waits up to MoveWait for a higher revision.
+const MovePath = Path + "/move"
+
+// MoveWait is how long a read of MovePath waits.
+const MoveWait = time.Minute
+
+// MoveRecord is the name of the row in the ACL table that holds the Move.
+const MoveRecord = "migration-move"
+
+// A Phase is the state of a move.
+type Phase string
+
+// The phases.
+const (
+	// NoMove means that no move has started, or that it was aborted. Consul serves.
+	NoMove Phase = ""
+	// Preparing means that Consul serves, and Holdfast is closed.
+	Preparing Phase = "preparing"
+	// Switching is like Preparing, but Consul may be fenced, and nodes hold writes.
+	Switching Phase = "switching"
+	// Switched means that Holdfast serves, and Consul is fenced.
+	Switched Phase = "switched"
+	// Returning means that Holdfast serves reads and renews sessions, and nodes hold other writes.
+	Returning Phase = "returning"
+	// Finalized means that Holdfast serves, and that there is no way back.
+	Finalized Phase = "finalized"
+)
+
+// ServedByConsul reports whether nodes send reads to Consul in the phase.
+func (p Phase) ServedByConsul() bool { return p == NoMove || p == Preparing || p == Switching }
+
+// Move is the stored state of a move.
+type Move struct {
+	Phase Phase `json:"phase"`
+	// Revision grows with every step. It is derived from the time, so that it also grows across a restore or a rebuild. A node
+	// ignores a move whose revision is not above the last one that it has seen.
+	Revision uint64 `json:"revision"`
+	// Source names the Consul cluster.
+	Source string    `json:"source,omitempty"`
+	Since  time.Time `json:"since,omitzero"`
+	// Hold is how long a node holds writes in Switching before it tries Consul again. It limits the harm of a switch that is
+	// interrupted before Consul is fenced.
+	Hold time.Duration `json:"hold,omitempty"`
+	// Pause is how long the last switch took or, before that, how long the next one is expected to take.
+	Pause time.Duration `json:"pause,omitempty"`
+	// Returned means that the fleet has switched back at least once.
+	Returned bool `json:"returned,omitempty"`
+}
+
+// Step changes the phase of a move. It is refused unless the move still has the Revision.
+type Step struct {
+	Revision uint64        `json:"revision"`
+	To       Phase         `json:"to"`
+	Source   string        `json:"source,omitempty"`
+	Hold     time.Duration `json:"hold,omitempty"`
+	Pause    time.Duration `json:"pause,omitempty"`
+	// Complete is required for the steps that open the cluster: to Switched, and to NoMove.
+	Complete *Complete `json:"complete,omitempty"`
+}
+
+// A client node in front of an agent reports to holdfast migrate in these keys of its node's metadata.
+const (
+	// MetaServedBy is Consul or Holdfast: the one that owns the machine's services and receives its writes. A node omits the key
+	// until it has adopted the agent's state once, and after the move is finalized.
+	MetaServedBy = "holdfast-move-served-by"
+	// MetaProblem says why the machine is not ready for the switch, in at most 512 bytes. It is absent if the machine is ready.
+	MetaProblem = "holdfast-move-problem"
+)
+
+// Cluster is a value of MetaServedBy.
+type Cluster string
+
+// The clusters of a move.
+const (
+	Consul   Cluster = "consul"
+	Holdfast Cluster = "holdfast"
+)
+
+// IsFenceRefusal reports whether a response of Consul shows that its servers' rate limit refused the request. Consul has then
+// not executed it.
+func IsFenceRefusal(status int, body string) bool {
+	limited := status == http.StatusTooManyRequests || status == http.StatusServiceUnavailable
+	return limited && strings.Contains(body, "rate limit exceeded") && strings.Contains(body, "try again later")
+}

@@ -1,0 +1,20 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package redirect sends the connections to the ports of a running Consul agent to the client node in front of it. The agent is
+// not restarted, because it would report its services as critical until their checks have run again.
+package redirect
+
+import (
+	"net/netip"
+	"runtime"
+)
+
+// Source returns the address from which a client node connects to the agent at an address. Connections from it are not
+// redirected. It is invalid if the system has no redirection, and the node may then use any address.
+func Source(agent netip.Addr) netip.Addr {
+	if runtime.GOOS != "linux" || !agent.Unmap().Is4() {
+		return netip.Addr{}
+	}
+	return netip.AddrFrom4([4]byte{127, 0, 0, 85})
+}
