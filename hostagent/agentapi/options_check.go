@@ -55,6 +55,7 @@ var formats = map[string]format{
 	"hostname": {func(v string) bool { return CheckHost(v) == nil }, "a host name", "Use a name such as kv.example.com, without a port or a trailing dot."},
 	"hostport": {isHostPort, "host:port", "Use a host and a port, such as 10.1.0.1:8501."},
 	"receiver": {isReceiver, "host:port", "Use a host and a port, such as 127.0.0.1:8125."},
+	"agent":    {isAgentAddress, "an IPv4 address with a port", "Use the address on which Consul's agent listens, such as 127.0.0.1:8500."},
 	"path":     {cleanPath, "a clean absolute path", "Start it with /, and omit . and .. elements."},
 	"datagrams": {func(v string) bool { return isReceiver(v) || strings.HasPrefix(v, "unix:///") },
 		"host:port or a socket", "Use a value such as 127.0.0.1:8125 or unix:///var/run/datadog/dsd.socket."},
@@ -94,6 +95,7 @@ func (o Options) Problems() []*Error {
 	}
 	all = append(append(all, o.plaintextProblems()...), checkNodeMeta(o.NodeMeta), checkObserverKeys(o.ObserverKeys))
 	all = append(all, checkResponseHeaders(o.HTTPConfig.ResponseHeaders))
+	all = append(all, checkConsulAgent(o.ConsulAgent))
 	var sinks []string
 	for i, s := range o.LogSinks {
 		all = append(all, s.check(fmt.Sprintf("log_sinks.%d.", i), sinks))
@@ -263,7 +265,7 @@ func (s *Spec) checkOptions() *Error {
 	if all := s.Problems(); len(all) > 0 {
 		return all[0]
 	}
-	return cmp.Or(CheckDNSPort(s.Ports), s.checkBalancer(), CheckLocality("locality", s.Locality), CheckLocality("default_locality", s.DefaultLocality))
+	return cmp.Or(CheckDNSPort(s.Ports), CheckConsulPorts(s.ConsulAgent, s.Ports), s.checkBalancer(), CheckLocality("locality", s.Locality), CheckLocality("default_locality", s.DefaultLocality))
 }
 
 // plaintextProblems returns an error for each listener without TLS on an address other than loopback, unless

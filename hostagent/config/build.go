@@ -38,6 +38,7 @@ func (f *File) Config() (*Config, error) {
 		{allNodes, infallible(f.wan)},
 		{serversOnly, infallible(f.leaderPlacement)},
 		{allNodes, f.applyOptions},
+		{allNodes, f.consulAgent},
 		{allNodes, infallible(f.gossip)},
 		{serversOnly, infallible(f.warnAboutDeadServers)},
 		{allNodes, f.security},

@@ -53,6 +53,7 @@ func declaredRows() []row {
 		{name: "dns_config.service_ttl", least: "0s"},
 		{name: "dns_config.recursor_timeout", least: "1ns"},
 		{name: "load_balancer", role: allNodes}, // the host agent gives it only to servers, but a client node's own file may set it
+		{name: "consul_agent", needs: []string{"server", "data_dir", "ports", "consul_agent"}},
 
 		// Storage.
 		{name: "data_dir", standIn: "/nonexistent/holdfast"},

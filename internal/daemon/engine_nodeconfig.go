@@ -45,6 +45,7 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 	}
 	n.TTLChecksOnly = c.Limits.ServerChecks == "ttl"
 	n.LeaderPlacement, n.Options = c.LeaderPlacement, c.Options
+	n.Options.ConsulAgent = c.ConsulAgent.Dialable()
 	n.LoadBalancer = node.LoadBalancer{Address: c.LoadBalancer.Address, HealthPort: c.LoadBalancer.HealthPort}
 	n.DisableHTTPFastPath = c.DisableHTTPFastPath
 	n.Locality, n.DNSAddress, n.Domain = c.Locality, c.DNSAddress, c.Domain

@@ -277,6 +277,7 @@ func (d Cluster) NodeSpec(id, name string, machines map[string]platform.Machine)
 		s.WALFailover, s.Backup, s.Options = agentapi.WALFailover{}, nil, s.ForClient()
 		return s.WithDefaults(), true
 	}
+	s.Options = s.ForServer()
 	for i, st := range d.Stores {
 		s.Stores = append(s.Stores, agentapi.StoreSpec{Path: m.Stores[i].Path, Device: m.Stores[i].Device, Disk: st.updateDisk(m.Stores[i].Disk, d.configuredDevice(node.device(i))), Attrs: st.Attrs})
 	}

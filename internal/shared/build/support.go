@@ -33,8 +33,9 @@ const (
 	RevisionObservers Revision = 4 // 0.3.0: observer_keys
 	RevisionTokens    Revision = 5 // 0.4.0: dns_token, check_update_interval, log_file, log_json, StatsD
 	RevisionRates     Revision = 6 // 0.5.0: agents reload limits.request_limits; DogStatsD
+	RevisionMove      Revision = 7 // 0.6.0: consul_agent
 
-	currentRevision = RevisionRates
+	currentRevision = RevisionMove
 )
 
 const declarationPrefix = "holdfast-supports:"

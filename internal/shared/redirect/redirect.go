@@ -10,11 +10,13 @@ import (
 	"runtime"
 )
 
+var source = netip.AddrFrom4([4]byte{127, 0, 0, 85})
+
 // Source returns the address from which a client node connects to the agent at an address. Connections from it are not
 // redirected. It is invalid if the system has no redirection, and the node may then use any address.
 func Source(agent netip.Addr) netip.Addr {
 	if runtime.GOOS != "linux" || !agent.Unmap().Is4() {
 		return netip.Addr{}
 	}
-	return netip.AddrFrom4([4]byte{127, 0, 0, 85})
+	return source
 }
