@@ -152,6 +152,33 @@ func (c *Config) SetToken(kind TokenKind, secret string) error {
 	return t.updateLocked(func(set tokenSet) { set[kind] = secret })
 }
 
+// APITokens returns the tokens that were set through the API. It requires Start.
+func (c *Config) APITokens() map[TokenKind]string {
+	t := c.tokens
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return maps.Clone(t.mu.set)
+}
+
+// ReplaceAPITokens replaces all tokens that were set through the API, but omits the DNS token if one is declared. It writes
+// nothing if they are equal. It requires Start.
+func (c *Config) ReplaceAPITokens(tokens map[TokenKind]string) error {
+	t := c.tokens
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	next := maps.Clone(tokens)
+	if t.mu.declaredDNS != "" {
+		delete(next, TokenDNS)
+	}
+	if maps.Equal(next, t.mu.set) {
+		return nil
+	}
+	return t.updateLocked(func(set tokenSet) {
+		clear(set)
+		maps.Copy(set, next)
+	})
+}
+
 // dropReplacedLocked forgets a DNS token that the declared one replaces, so that removing the declaration does not revive it.
 func (t *agentTokens) dropReplacedLocked() {
 	if t.mu.declaredDNS != "" && t.mu.set[TokenDNS] != "" {

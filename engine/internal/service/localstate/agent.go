@@ -90,6 +90,8 @@ type Config struct {
 	// command, unless they are in Definitions. A stored check that is now forbidden becomes critical and is not run.
 	Scripts servicedef.Scripts
 	TTLOnly bool
+	// Passive is the initial value of SetPassive.
+	Passive bool
 }
 
 // Agent manages the services and checks of one node. It is safe for concurrent use.
@@ -113,7 +115,9 @@ type Agent struct {
 		checkIDs map[string][]string // the keys of checks, by FoldID
 		aliases  map[aliasTarget]*aliasGroup
 		meta     map[string]string
-		defined  *servicedef.Set // the current Definitions
+		reported map[string]string // the last Report
+		defined  *servicedef.Set   // the current Definitions
+		passive  bool
 		// outputInterval is Definitions.CheckUpdateInterval.
 		outputInterval time.Duration
 		// clock advances with every change. It starts above any value that an earlier process used.
@@ -184,6 +188,7 @@ func Open(cfg Config) (*Agent, error) {
 	a.mu.pending, a.mu.unsaved, a.mu.onSide = map[key]*record{}, map[string]*unsaved{}, map[string]bool{}
 	a.mu.checkIDs, a.mu.aliases, a.mu.charges.byClient = map[string][]string{}, map[aliasTarget]*aliasGroup{}, map[budget.Client]int64{}
 	a.mu.unverified = map[string]*unverified{}
+	a.mu.passive = cfg.Passive
 	files, err := a.readFiles()
 	if err != nil {
 		return nil, err
@@ -260,6 +265,26 @@ func (a *Agent) NodeMeta() map[string]string {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	return maps.Clone(a.mu.meta)
+}
+
+// Report adds keys to the node's metadata in the catalog, and removes those of the previous report. It does not block.
+func (a *Agent) Report(meta map[string]string) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if maps.Equal(a.mu.reported, meta) {
+		return
+	}
+	a.mu.reported = maps.Clone(meta)
+	a.mu.clock++
+	a.markLocked(nodeKey, "", true, true)
+}
+
+// catalogMetaLocked returns the metadata that the node writes to the catalog.
+func (a *Agent) catalogMetaLocked() map[string]string {
+	all := map[string]string{}
+	maps.Copy(all, a.mu.meta)
+	maps.Copy(all, a.mu.reported)
+	return all
 }
 
 func (a *Agent) healthLocked(c *check) api.HealthCheck {

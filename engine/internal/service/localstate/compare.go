@@ -32,7 +32,8 @@ func (a *Agent) compareLocked(l *Listing) {
 		theirs := &l.Services[i]
 		k, ours := serviceKey(theirs.ID), a.mu.services[theirs.ID]
 		listed[k] = true
-		if ours != nil && ours.def.EnableTagOverride && a.mu.pending[k] == nil && !slices.Equal(ours.current().Tags, theirs.Tags) {
+		overridable := ours != nil && ours.def.EnableTagOverride && !a.mu.passive
+		if overridable && a.mu.pending[k] == nil && !slices.Equal(ours.current().Tags, theirs.Tags) {
 			ours.tags = append([]string{}, theirs.Tags...)
 			broadcast(&a.mu.changed)
 		}
@@ -62,7 +63,7 @@ func (a *Agent) compareLocked(l *Listing) {
 			differs(checkKey(id), c.def.ServiceID)
 		}
 	}
-	if !maps.Equal(withMeta(&l.Node, a.mu.meta).NodeMeta, l.Node.Meta) {
+	if !maps.Equal(withMeta(&l.Node, a.catalogMetaLocked()).NodeMeta, l.Node.Meta) {
 		differs(nodeKey, "")
 	}
 }
@@ -124,6 +125,14 @@ func sameIn[V any](m map[string]V, id string) (string, bool) {
 		}
 	}
 	return "", false
+}
+
+// MaintenanceID returns the ID of the check for the maintenance mode of a service, or of the node if service is empty.
+func MaintenanceID(service string) string {
+	if service == "" {
+		return nodeMaintenance
+	}
+	return serviceMaintenance + service
 }
 
 // MaintenanceOf reports whether a check ID is reserved for the maintenance mode of a service, or of the node if service is empty.

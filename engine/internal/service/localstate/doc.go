@@ -21,6 +21,11 @@
 // use the same one unless they have their own. The servers decide what needs a token. Changes that a client node accepts before
 // it knows the cluster's ACL settings are verified, or else undone, before anything is written (unverified.go).
 //
+// # Passive mode
+//
+// While another agent owns the machine's services, the node only mirrors them to the catalog (passive.go, entries.go). It runs no
+// check, and nothing expires.
+//
 // # Limits
 //
 // Every entry is charged to the client that registered it (cost.go), and so is every run of a check (turns.go). A

@@ -33,14 +33,20 @@ func (a *Agent) successorLocked(d servicedef.Check, configured bool, client budg
 	return c
 }
 
-// startLocked adds a check and starts its goroutine.
+// startLocked adds a check and runs it.
 func (a *Agent) startLocked(c *check) {
-	ctx, stop := context.WithCancel(a.ctx)
 	id, folded := c.def.CheckID, FoldID(c.def.CheckID)
-	c.stop, c.waiting = stop, time.Time{}
 	a.mu.checks[id], a.mu.checkIDs[folded] = c, append(a.mu.checkIDs[folded], id)
 	a.chargeLocked(&c.charge, checkBytes(&c.def)+a.tagBytesLocked(c.def.ServiceID))
+	a.runLocked(c)
+}
+
+// runLocked starts the goroutine of a check, unless the agent is passive.
+func (a *Agent) runLocked(c *check) {
+	ctx, stop := context.WithCancel(a.ctx)
+	c.stop, c.waiting = stop, time.Time{}
 	switch kind, forbidden := c.def.Kind(), a.forbids(&c.def, c.configured); {
+	case a.mu.passive:
 	case ctx.Err() != nil: // Close may be waiting already
 	case forbidden != nil:
 		c.setStatus(api.HealthCritical)
@@ -77,6 +83,13 @@ func (c *check) setStatus(status string) {
 	}
 }
 
+func (c *check) setOutput(output string) {
+	if limit := min(cmp.Or(c.def.OutputMaxSize, servicedef.MaxOutput), servicedef.MaxOutput); len(output) > limit {
+		output = strings.Clone(output[:limit]) // a substring would retain all of it
+	}
+	c.output = strings.ToValidUTF8(output, "?") // the catalog returns the output in this form too
+}
+
 func (c *check) noteCritical() {
 	if c.status != api.HealthCritical {
 		c.critical = time.Time{}
@@ -93,6 +106,7 @@ const (
 	byUpdate cause = "an update through the API"
 	byExpiry cause = "its TTL expired"
 	byAlias  cause = "the checks that it follows"
+	byOwner  cause = "the agent that runs it"
 )
 
 // logTransition omits the output, which may contain secrets.
@@ -106,13 +120,10 @@ func (a *Agent) logTransition(c *check, was string, why cause) {
 
 // setLocked records a result.
 func (a *Agent) setLocked(c *check, status, output string, why cause) {
-	if limit := min(cmp.Or(c.def.OutputMaxSize, servicedef.MaxOutput), servicedef.MaxOutput); len(output) > limit {
-		output = strings.Clone(output[:limit]) // a substring would retain all of it
-	}
 	was := c.status
 	previous := c.output
 	c.setStatus(status)
-	c.output = strings.ToValidUTF8(output, "?") // the catalog returns the output in this form too
+	c.setOutput(output)
 	c.noteCritical()
 	if was != status {
 		a.logTransition(c, was, why)
@@ -194,7 +205,7 @@ func (a *Agent) reap() {
 	now := time.Now()
 	due := map[string]bool{}
 	a.mu.Lock()
-	if len(a.mu.unverified) > 0 {
+	if a.mu.passive || len(a.mu.unverified) > 0 {
 		a.mu.Unlock()
 		return
 	}

@@ -219,7 +219,7 @@ func (a *Agent) planLocked(retry bool, node *api.Node) (steps [][]write) {
 		entry := &api.CatalogRegistration{Node: a.cfg.Node, SkipNodeUpdate: true}
 		switch s, c := a.mu.services[k.id], a.mu.checks[k.id]; {
 		case k == nodeKey:
-			w.register = withMeta(node, a.mu.meta)
+			w.register = withMeta(node, a.catalogMetaLocked())
 			registrations = append(registrations, w)
 		case k.table == serviceTable && s == nil:
 			w.deregister.ServiceID, removed[k.id] = k.id, len(removedServices)
