@@ -41,7 +41,7 @@ func TestServices(t *testing.T) {
 
 	s := c.on("web-1")
 	s.replace("127.0.0.1:8080", at.Host, "8080", at.Port())
-	s.write("web.hcl", s.localize(ref{guide("services"), "service {"}.find(t).text))
+	s.write("web.hcl", s.localize(ref{guide("services"), "service {"}.find(t).Text))
 	s.run(management)
 	s.follow(registerService)
 	s.until(passing)
@@ -73,7 +73,7 @@ func TestLocks(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, withClientNode)
 	ops := c.secure()
-	ops.write("jobs.hcl", ref{guide("locks"), "session_prefix"}.find(t).text)
+	ops.write("jobs.hcl", ref{guide("locks"), "session_prefix"}.find(t).Text)
 	ops.run("holdfast acl policy create -name jobs -rules @jobs.hcl")
 
 	s := c.on("web-1")
@@ -84,7 +84,7 @@ func TestLocks(t *testing.T) {
 	s.diagnose(findHolder, "^jobs/report.* is not locked")
 
 	// The fenced write succeeds only while the session holds the lock.
-	s.write("fenced.json", ref{guide("locks"), "check-session"}.find(t).text)
+	s.write("fenced.json", ref{guide("locks"), "check-session"}.find(t).Text)
 	const fenced = `sed "s/SESSION-ID/$(cat session.id)/" fenced.json | holdfast txn -`
 	held := false
 	for _, command := range s.commands(electLeader) {

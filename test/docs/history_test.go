@@ -27,7 +27,7 @@ func TestHistory(t *testing.T) {
 	ops.run(deletion)
 	history := ops.run("holdfast kv history -recurse -deletions payments/ 2>&1")
 	const undo = `(kv undo \d+)`
-	ops.replace(capture(t, restoreFromHistory.find(t).text, undo), capture(t, history, undo))
+	ops.replace(capture(t, restoreFromHistory.find(t).Text, undo), capture(t, history, undo))
 	ops.follow(restoreFromHistory)
 	ops.expect("holdfast kv get payments/password", "secret")
 

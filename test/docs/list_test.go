@@ -16,6 +16,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/page"
 )
 
 // notRun has the blocks that no test of this package runs, and why.
@@ -140,11 +142,11 @@ func pages(t *testing.T) []string {
 func TestEveryBlockIsListed(t *testing.T) {
 	listed := map[string]int{}
 	for _, r := range slices.AppendSeq(slices.Clone(declared), maps.Keys(notRun)) {
-		listed[fmt.Sprint(r.page, ":", r.find(t).line)]++
+		listed[fmt.Sprint(r.page, ":", r.find(t).Line)]++
 	}
-	for _, page := range pages(t) {
-		for _, b := range blocksOf(readFile(t, filepath.Join(root, page))) {
-			if place := fmt.Sprint(page, ":", b.line); len(b.commands()) > 0 && listed[place] != 1 {
+	for _, name := range pages(t) {
+		for _, b := range page.Blocks(readFile(t, filepath.Join(root, name))) {
+			if place := fmt.Sprint(name, ":", b.Line); len(b.Commands()) > 0 && listed[place] != 1 {
 				t.Errorf("%s is listed %d times, want once: run it in a test of this package, or add it to notRun with a reason", place, listed[place])
 			}
 		}

@@ -46,7 +46,7 @@ func TestMonitoring(t *testing.T) {
 	s.expect(c.httpStatus("a", "/v1/agent/metrics"), "403")
 	s.follow(createMetricsToken)
 	const inJob = "\n    "
-	additions := strings.ReplaceAll(ref{monitoringPage, "scheme:"}.find(t).text, "\n", inJob)
+	additions := strings.ReplaceAll(ref{monitoringPage, "scheme:"}.find(t).Text, "\n", inJob)
 	s.write("prometheus.yml", strings.Replace(readFile(t, filepath.Join(s.dir, "prometheus.yml")), inJob+"metrics_path:", inJob+additions+"metrics_path:", 1))
 
 	listen := net.JoinHostPort(c.address("a"), "9090")

@@ -24,7 +24,7 @@ var (
 func TestClusterFile(t *testing.T) {
 	t.Parallel()
 	s := newShell(t)
-	_, file, _ := strings.Cut(applyFile.find(t).text, "cat cluster.hcl\n")
+	_, file, _ := strings.Cut(applyFile.find(t).Text, "cat cluster.hcl\n")
 	file, _, _ = strings.Cut(file, "$ ")
 	s.write("cluster.hcl", file)
 	t.Cleanup(func() {

@@ -137,7 +137,7 @@ func TestCertificates(t *testing.T) {
 	s.run("openssl verify -CAfile certs/ca.crt -verify_ip 192.0.2.2 certs/node.crt")
 
 	s.follow(issueByConsul)
-	s.write("server.hcl", fmt.Sprintf("data_dir = %q\n", t.TempDir())+s.localize(ref{guide("own-ca"), "key_file "}.find(t).text))
+	s.write("server.hcl", fmt.Sprintf("data_dir = %q\n", t.TempDir())+s.localize(ref{guide("own-ca"), "key_file "}.find(t).Text))
 	s.run("holdfast validate server.hcl")
 	s.run("openssl verify -CAfile consul-agent-ca.pem -verify_hostname server.dc1.consul dc1-server-consul-0.pem")
 }

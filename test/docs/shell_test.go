@@ -203,7 +203,7 @@ func (s *shell) localize(text string) string {
 // commands returns a block's commands, localized. The caller must run all of them.
 func (s *shell) commands(r ref) (all []string) {
 	s.t.Helper()
-	for _, command := range r.find(s.t).commands() {
+	for _, command := range r.find(s.t).Commands() {
 		if !isOmitted(command) {
 			all = append(all, s.localize(command))
 		}

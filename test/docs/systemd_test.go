@@ -36,9 +36,9 @@ func TestSystemdGuide(t *testing.T) {
 			"holdfast:", s.run("id -u"))
 		s.run(fmt.Sprintf("export HOLDFAST_HTTP_ADDR=%[1]s:8500 NODE_HTTP_ADDR=%[1]s:8500", address))
 		s.run("mkdir -p etc/systemd/system && cp -r " + workstation.dir + "/" + name + " certs")
-		unit := s.localize(ref{guide("systemd"), "[Service]"}.find(t).text)
+		unit := s.localize(ref{guide("systemd"), "[Service]"}.find(t).Text)
 		s.write("holdfast-engine.service", unit)
-		s.write("engine.hcl", s.localize(ref{guide("systemd"), "bootstrap_expect"}.find(t).text))
+		s.write("engine.hcl", s.localize(ref{guide("systemd"), "bootstrap_expect"}.find(t).Text))
 		s.follow(installServer)
 		// An unknown key is only a warning, and so are the faults of the machine's own units.
 		if out := s.run("systemd-analyze verify etc/systemd/system/holdfast-engine.service 2>&1"); strings.Contains(out, "holdfast-engine") {

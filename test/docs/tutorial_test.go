@@ -52,7 +52,7 @@ func TestTutorial(t *testing.T) {
 	s.follow(describeCluster)
 	t.Cleanup(func() { s.run("test ! -e data || holdfast cluster destroy -auto-approve cluster.hcl") })
 	applied := s.follow(startCluster)
-	s.replace(capture(t, selectNode.find(t).text, addressOfA), capture(t, applied, addressOfA))
+	s.replace(capture(t, selectNode.find(t).Text, addressOfA), capture(t, applied, addressOfA))
 	capture(t, s.follow(selectNode), `health: `)
 
 	s.stall(stallWithSides, `HANGS +[1-9].* secondary +secondary +secondary`, `during the stall +\d+ +0 `) // no errors
@@ -74,7 +74,7 @@ func TestTutorial(t *testing.T) {
 	capture(t, s.follow(deletePrefix), `delete-tree .* "payments/" \(2 keys\)`)
 	s.fails("holdfast kv get payments/url")
 	history := s.run("holdfast kv history -recurse -deletions payments/ 2>&1") // the hint is on standard error
-	s.replace(capture(t, undoDeletion.find(t).text, advisedUndo), capture(t, history, advisedUndo))
+	s.replace(capture(t, undoDeletion.find(t).Text, advisedUndo), capture(t, history, advisedUndo))
 	capture(t, s.follow(undoDeletion), `payments/currency:EUR\npayments/timeout:30s\npayments/url:https://pay\.example$`)
 
 	s.answer = "tutorial"
