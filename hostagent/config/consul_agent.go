@@ -85,14 +85,11 @@ func portOf(listeners []netip.AddrPort) int {
 	return int(listeners[0].Port())
 }
 
-// isOwnAddress reports whether connections to ip stay on this machine.
+// isOwnAddress reports whether the machine has an address. It binds the address, because a sandbox may forbid listing them.
 func isOwnAddress(ip netip.Addr) bool {
 	if ip.IsLoopback() || ip.IsUnspecified() {
 		return true
 	}
-	all, _ := net.InterfaceAddrs() // without the list, the address is refused
-	return slices.ContainsFunc(all, func(a net.Addr) bool {
-		prefix, err := netip.ParsePrefix(a.String())
-		return err == nil && prefix.Addr() == ip
-	})
+	conn, err := net.ListenUDP("udp4", net.UDPAddrFromAddrPort(netip.AddrPortFrom(ip, 0)))
+	return err == nil && conn.Close() == nil
 }

@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package daemon runs the engine process for `holdfast engine`, `holdfast start` and `consul agent`: configuration
-// and its validation, logging, server discovery, signal handling and shutdown.
+// and its validation, logging, server discovery, signal handling and shutdown. `holdfast redirect` is here because it reads
+// the same configuration.
 package daemon
 
 import (
@@ -14,6 +15,7 @@ import (
 func Commands() command.Set {
 	return command.Set{
 		"engine":   engineCommand,
+		"redirect": redirectCommand(),
 		"start":    startCommand,
 		"validate": validateCommand,
 	}

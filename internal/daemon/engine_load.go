@@ -65,6 +65,13 @@ func defineEngine(defaults config.Defaults) func(*command.Env, *flag.FlagSet) fu
 	}
 }
 
+// useConsulDefaults makes the loader read a configuration as consul agent does.
+func (l *loader) useConsulDefaults() {
+	l.input.Defaults = config.ConsulDefaults
+	l.input.AcceptExposure = profile.Consul.Has(profile.ReportsWeaknesses)
+	l.input.Federate = profile.Consul.Has(profile.Federation)
+}
+
 // source returns the input, once the flags are parsed.
 func (l *loader) source() config.Input {
 	in := l.input

@@ -50,9 +50,7 @@ It also refuses malformed values that the engine accepts, such as an address wit
 		quiet := flags.Bool("quiet", false, "print nothing if the configuration is valid")
 		return func(_ context.Context, paths []string) error {
 			if *asConsul {
-				l.input.Defaults = config.ConsulDefaults
-				l.input.AcceptExposure = profile.Consul.Has(profile.ReportsWeaknesses)
-				l.input.Federate = profile.Consul.Has(profile.Federation)
+				l.useConsulDefaults()
 			}
 			if l.dev {
 				l.devDir = filepath.Join(os.TempDir(), "holdfast-dev")

@@ -24,6 +24,9 @@ const (
 	DNS   Protocol = "dns"
 )
 
+// Name returns the protocol's name in a sentence.
+func (p Protocol) Name() string { return strings.ToUpper(string(p)) }
+
 // key returns the configuration key of the agent's address.
 func (p Protocol) key() string { return "consul_agent." + string(p) + "_address" }
 
@@ -66,7 +69,7 @@ func NewPlan(agent options.ConsulAgent, node Listeners) (Plan, error) {
 		}
 		routes := routesOf(port.protocol, from, port.node)
 		if len(routes) == 0 {
-			return Plan{}, refused(fmt.Sprintf("%s is %s, but the node does not serve %s on %s", port.protocol.key(), from, strings.ToUpper(string(port.protocol)), from.Addr()),
+			return Plan{}, refused(fmt.Sprintf("%s is %s, but the node does not serve %s on %s", port.protocol.key(), from, port.protocol.Name(), from.Addr()),
 				fmt.Sprintf("Set the node's ports.%s and addresses.%[1]s.", port.protocol))
 		}
 		p.Routes = append(p.Routes, routes...)

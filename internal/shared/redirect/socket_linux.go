@@ -69,6 +69,9 @@ func parseSocket(b []byte) (s socket, ok bool) {
 // listSockets returns the listeners and connections of this network namespace.
 func listSockets() (all []socket, err error) {
 	n, err := dialNetlink(unix.NETLINK_SOCK_DIAG)
+	if errors.Is(err, unix.EAFNOSUPPORT) {
+		return nil, fmt.Errorf("%w; add AF_NETLINK to RestrictAddressFamilies in the unit", err)
+	}
 	if err != nil {
 		return nil, err
 	}
