@@ -376,6 +376,7 @@ func StartClient(cfg Config, dir string) (*Client, error) {
 	return clientnode.Start(clientnode.Options{
 		Options: cfg.frontend(), Cluster: cfg.Cluster, ConfigHash: cfg.ConfigHash, Dir: dir, OwnerToken: cfg.OwnerToken, AssumeNoACLs: cfg.assumesNoACLs(),
 		RunningConfig: cfg.RunningConfig, Definitions: cfg.Definitions, Scripts: cfg.ScriptChecks, NodeTLS: cfg.checkTLS(),
+		ConsulAgent: cfg.Options.ConsulAgent,
 	})
 }
 

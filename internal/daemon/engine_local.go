@@ -31,12 +31,17 @@ func (n withWatches) Shutdown(ctx context.Context) error {
 	return n.runningNode.Shutdown(ctx)
 }
 
+// setWatches starts the watches of a configuration, unless a Consul agent with the same files runs them.
 func (n withWatches) setWatches(c *config.Config) error {
 	watches, err := watchesOf(c)
-	if err == nil {
-		n.watches.Replace(watches)
+	if err != nil {
+		return err
 	}
-	return err
+	if c.Options.ConsulAgent.Running() {
+		watches = nil
+	}
+	n.watches.Replace(watches)
+	return nil
 }
 
 func watchesOf(c *config.Config) (all []watcher.Watch, err error) {

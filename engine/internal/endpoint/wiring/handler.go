@@ -77,6 +77,8 @@ type Config struct {
 	// These are as in request.Node.
 	ClockProblem      func() *api.Problem
 	WAN, ConsulValues bool
+	// Front is nil unless a client node stands in front of a Consul agent.
+	Front Front
 	// Wrap, if set, puts a handler in front of admission and the routes. It receives this configuration.
 	Wrap func(*Config, http.Handler) http.Handler
 }
@@ -152,7 +154,11 @@ func NewHandler(cfg Config) http.Handler {
 		Endpoints: endpoints, Hosts: slices.Clone(cfg.Hosts), Console: cfg.Console,
 		Relay: cfg.Relay, Local: slices.Clone(cfg.Local), ClientNode: cfg.ClientNode, Views: held != nil,
 	})
-	handler := guard.Limited(router, routes.Traits)
+	var handler http.Handler = router
+	if cfg.Front != nil {
+		handler = cfg.Front.Handler(router, newScreen(node, &cfg))
+	}
+	handler = guard.Limited(handler, routes.Traits)
 	if !node.Relays { // the servers count the requests for keys
 		handler = node.Usage.Prefixes().Handler("/v1/kv/", handler)
 	}

@@ -50,6 +50,9 @@ func (c *Client) Stores() api.NodeStores {
 	}
 	out.LoadBalancer, out.Unauthenticated, out.Views = c.front.BalancerStatus(), c.front.Unauthenticated(), c.views.Status()
 	out.Problems = slices.Concat(out.Problems, c.nameProblems(), c.services.Problems(), c.servers.Problems(), c.viewProblems(out.Views))
+	if c.move != nil {
+		out.Problems = append(out.Problems, c.move.Problems()...)
+	}
 	if c.cfg.RunningConfig != nil {
 		out.Config = c.cfg.RunningConfig()
 	}
@@ -58,6 +61,11 @@ func (c *Client) Stores() api.NodeStores {
 
 // Ready implements httpapi.ReadinessReporter.
 func (c *Client) Ready() error {
+	if c.move != nil {
+		if forwards, err := c.move.Forwarding(); forwards {
+			return err
+		}
+	}
 	if c.taken.Load() != nil {
 		return errors.New("its name is in use by another node")
 	}

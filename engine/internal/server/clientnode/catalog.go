@@ -43,7 +43,7 @@ func (c *Client) openServices(started <-chan struct{}) error {
 		Node: c.cfg.Node, Dir: dir, Definitions: c.cfg.Definitions, Scripts: c.cfg.Scripts, NodeTLS: c.cfg.NodeTLS, Logger: c.log.Named("services"),
 		Tokens: c.cfg.Restrictions.ACL, ACLs: serviceACLs{own, c.access}, Ledger: c.front.Budget(), Started: started,
 		Catalog: catalog, Generation: catalog.generation, Lookup: catalog.lookup, HasLeader: c.servers.Ready, ResolveCurrent: c.access.resolveCurrent,
-		RefusesLinkLocal: (&targetPolicy{servers: c.relay}).refusesLinkLocal, Hurry: c.relay.Hurry,
+		RefusesLinkLocal: (&targetPolicy{servers: c.relay}).refusesLinkLocal, Hurry: c.relay.Hurry, Passive: c.move != nil && c.move.Mirrors(),
 	})
 	if err != nil {
 		return err

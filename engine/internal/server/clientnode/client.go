@@ -27,11 +27,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/consulfront"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
@@ -59,13 +61,15 @@ type Options struct {
 	OwnerToken func(secret string) bool
 	// AssumeNoACLs lets the node assume that ACLs are disabled until it has heard from its cluster.
 	AssumeNoACLs bool
+	// ConsulAgent is the agent that the node replaces, or the zero value.
+	ConsulAgent options.ConsulAgent
 }
 
 // Client is a client node. It holds no data, takes part in gossip, and serves the whole API by relaying requests to the
 // servers. If a server fails, the next one receives the request, and a write is applied once.
 //
 // Shutdown stops its goroutines. They track and save the servers, watch for a rebuilt cluster, join the gossip, learn and save the
-// ACL mode, and update the views.
+// ACL mode, update the views, and follow a move from Consul.
 type Client struct {
 	cfg     Options
 	log     hclog.Logger
@@ -81,6 +85,10 @@ type Client struct {
 	origin   uint64 // of the IDs of this process's writes
 	window   *forward.Window
 	refusals refusalLog
+
+	// Both are nil unless the node stands in front of a Consul agent.
+	move  *consulfront.Front
+	agent *consulfront.Agent
 
 	joined      atomic.Pointer[string] // the address of the last JoinCluster
 	retry       chan struct{}          // from JoinCluster to run; depth 1; never closed
@@ -135,12 +143,21 @@ func (c *Client) start() error {
 	c.access.viewed = c.views.HasToken
 	c.wg.Go(func() { c.views.Run(c.ctx) })
 	started := make(chan struct{}) // closed when all listeners are open
+	if err := c.openMove(); err != nil {
+		return err
+	}
 	if err := c.openServices(started); err != nil {
+		return err
+	}
+	if err := c.adoptServices(); err != nil {
 		return err
 	}
 	c.front.ServeClientDiagnostics(c.Stores, c.servers.List)
 	handlers := wiring.Config{
 		Backend: wiring.ForClient(c), Access: c.access, Relay: c.relay, ClientNode: true, Services: c.services, Views: c.views,
+	}
+	if c.move != nil {
+		handlers.Front = c.move
 	}
 	if err := c.front.ServeAPI(handlers); err != nil {
 		return err

@@ -131,6 +131,16 @@ func (a *tokenCache) Expire(secret string) {
 	}
 }
 
+// expireAll makes the next request consult the servers about its token, even if ACLs were disabled.
+func (a *tokenCache) expireAll() {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.mu.off = time.Time{}
+	for hash, was := range a.mu.known {
+		a.mu.known[hash] = resolved{id: was.id, index: was.index}
+	}
+}
+
 // Exists reports whether the servers have confirmed a token at some time. It waits for them for at most tokenTime.
 func (a *tokenCache) Exists(ctx context.Context, secret string) bool {
 	hash := acl.HashSecret(secret)

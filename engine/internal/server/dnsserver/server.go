@@ -46,7 +46,12 @@ type Config struct {
 	Descriptors int
 	// Relays means that any query may need a connection to a server.
 	Relays bool
+	// Front, if set, responds to the queries.
+	Front Front
 }
+
+// A Front returns the response to a query from an address. own returns that of the Server.
+type Front func(ctx context.Context, query *dns.Msg, from net.Addr, own func() *dns.Msg) *dns.Msg
 
 const (
 	localTimeout = 2 * time.Second
@@ -135,7 +140,7 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	defer s.consulTimer(query).Stop()
 	t := &turn{ctx: ctx, server: s, client: client}
 	defer t.end()
-	m := s.respond(withTurn(ctx, t), query, w.RemoteAddr().Network())
+	m := s.respondTo(withTurn(ctx, t), query, w.RemoteAddr())
 	if !t.await(len(m.Answer) + len(m.Extra)) {
 		slot.Release()
 		s.counted[outcomeDropped].Add(1)
@@ -146,6 +151,14 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 	if err := w.WriteMsg(m); err != nil {
 		s.cfg.Logger.Debug("failed to send a DNS response", "error", err)
 	}
+}
+
+// respondTo is respond behind the Front.
+func (s *Server) respondTo(ctx context.Context, query *dns.Msg, from net.Addr) *dns.Msg {
+	if s.cfg.Front == nil {
+		return s.respond(ctx, query, from.Network())
+	}
+	return s.cfg.Front(ctx, query, from, func() *dns.Msg { return s.respond(ctx, query, from.Network()) })
 }
 
 // respond returns the response to a query that arrived over "udp" or "tcp".

@@ -129,7 +129,8 @@ type Frontend struct {
 	http                []webServer
 	httpAddr, httpsAddr string
 	dns                 []*dnsserver.Server
-	handover            *handover // nil without ServePending
+	dnsFront            dnsserver.Front // may be nil
+	handover            *handover       // nil without ServePending
 
 	balancer    balancer.Tracker
 	revocations revocations
@@ -202,6 +203,9 @@ func (f *Frontend) ListenPeers() error {
 	return nil
 }
 
+// PutBeforeDNS lets front respond to the DNS queries. Call it before StartDNS.
+func (f *Frontend) PutBeforeDNS(front dnsserver.Front) { f.dnsFront = front }
+
 // StartDNS serves DNS from a source, if that is configured. A port that is in use is reported and retried.
 // A further call only replaces the source.
 func (f *Frontend) StartDNS(source dnsserver.Source) {
@@ -213,6 +217,7 @@ func (f *Frontend) StartDNS(source dnsserver.Source) {
 	cfg := dnsserver.Config{
 		Options: o.DNS, Address: o.DNSAddress, Domain: o.Domain, Datacenter: o.Datacenter, Source: currentNames{f}, Logger: f.log.Named("dns"), Listen: o.ListenDNS,
 		Ledger: f.Budget(), Gate: f.admit.Gate(), Descriptors: capacity.OpenFiles(), Relays: o.Relays, Metrics: telemetry.Process(), Node: o.Node,
+		Front: f.dnsFront,
 	}
 	var closed []string
 	if o.DNSAddress != "" {

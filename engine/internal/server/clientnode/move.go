@@ -1,0 +1,54 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package clientnode
+
+import (
+	"context"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/consulfront"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/consulagent"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/redirect"
+)
+
+// openMove puts the node in front of a running Consul agent, if it has one and its move is not over.
+func (c *Client) openMove() error {
+	o := c.cfg.ConsulAgent
+	if !o.Running() {
+		return nil
+	}
+	needed, err := consulfront.Needed(c.cfg.Dir)
+	if err != nil || !needed {
+		return err
+	}
+	token := func() string { return c.cfg.Restrictions.ACL.Token(acl.TokenAgent) }
+	c.agent, err = consulfront.NewAgent(o, token, c.cfg.Restrictions.WritesFrom)
+	if err != nil {
+		return err
+	}
+	c.move, err = consulfront.New(consulfront.Config{
+		Dir: c.cfg.Dir, Agent: c.agent, Servers: &ownRequests{relay: c.relay}, HasServer: c.servers.Ready,
+		Bypasses: func(ctx context.Context) string { return redirect.Bypasses(ctx, o) },
+		Opened:   c.access.expireAll, Draining: c.front.Draining(), Logger: c.log.Named("move"),
+	})
+	if err != nil {
+		return err
+	}
+	c.front.PutBeforeDNS(c.move.ServeDNS)
+	return nil
+}
+
+// adoptServices starts to follow the move, or imports the state of a stopped agent.
+func (c *Client) adoptServices() error {
+	o := c.cfg.ConsulAgent
+	cfg := consulagent.Config{DataDir: o.DataDir, Services: c.services, Tokens: &c.cfg.Restrictions.ACL, Logger: c.log.Named("move")}
+	switch {
+	case c.move != nil:
+		cfg.Agent, cfg.Transport, cfg.Token = c.agent.URL(), c.agent, c.agent.Token
+		c.wg.Go(func() { c.move.Run(c.ctx, consulagent.New(cfg), c.services) })
+	case o.DataDir != "" && !o.Running():
+		return consulfront.ImportOnce(c.ctx, c.cfg.Dir, consulagent.New(cfg).Import)
+	}
+	return nil
+}
