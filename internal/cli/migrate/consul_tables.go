@@ -56,7 +56,7 @@ func (c *consul) Tables(ctx context.Context) (t migrateproto.Tables, err error) 
 	}
 	c.last, c.ids = t, map[migrateproto.Ref]string{}
 	for i := range t.Objects {
-		c.ids[t.Objects[i].Ref] = t.Objects[i].ID
+		c.ids[t.Objects[i].Folded()] = t.Objects[i].ID
 	}
 	return t, nil
 }

@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"net/http"
 	"slices"
@@ -52,14 +53,14 @@ func (c *consul) Check(_ context.Context, objects []migrateproto.Object) ([]stri
 	secrets, reasons := c.secrets(), make([]string, len(objects))
 	for i := range objects {
 		o := &objects[i]
-		_, exists := c.ids[o.Ref]
+		_, exists := c.ids[o.Folded()]
 		switch {
 		case o.SecretHash != "" && cmp.Or(o.Secret, secrets[o.SecretHash]) == "":
 			reasons[i] = "Holdfast keeps only a hash of the secret, and Consul does not have it: create the token in Consul with its secret"
 		case o.Token != nil && !exists && o.Secret != "" && uuid.Validate(o.Secret) != nil:
 			reasons[i] = "Consul's API accepts only a UUID as a secret"
-		case o.Token != nil && !exists && o.Token.AuthMethod != "":
-			reasons[i] = "it was created by a login: log in to Consul again"
+		case o.Token != nil && !exists && o.Token.ExpirationTime != nil && time.Until(*o.Token.ExpirationTime) > oldMaxLifetime && c.olderThan(1, 16, 0):
+			reasons[i] = "an expiration more than 24 hours ahead requires Consul 1.16"
 		case o.Host != nil && slices.ContainsFunc(c.last.Agents, func(a migrateproto.Agent) bool {
 			return strings.EqualFold(a.Node, o.ID) || a.ID != "" && a.ID == o.Host.ID
 		}):
@@ -103,8 +104,20 @@ func (c *consul) unstorable(o *migrateproto.Object) string {
 		return "named ports require Consul 1.22"
 	case o.Query != nil && len(o.Query.Service.Failover.Targets) > 0 && c.olderThan(1, 13, 0):
 		return "failover targets require Consul 1.13"
+	case o.Method != nil && maxTokenTTL(o.Method) > oldMaxLifetime && c.olderThan(1, 16, 0):
+		return "a MaxTokenTTL of more than 24 hours requires Consul 1.16"
+	case o.Method != nil:
+		return refusedByConsul(o.Method)
 	}
 	return ""
+}
+
+// oldMaxLifetime is the longest lifetime of a token before Consul 1.16.
+const oldMaxLifetime = 24 * time.Hour
+
+func maxTokenTTL(m *api.ACLAuthMethod) time.Duration {
+	ttl, _ := time.ParseDuration(m.MaxTokenTTL) // 0 if it is not set
+	return ttl
 }
 
 // templatesOf returns the names of the templates that a token, role or binding rule grants.
@@ -134,11 +147,18 @@ func (c *consul) Apply(ctx context.Context, changes *migrateproto.Changes) error
 	secrets := c.secrets()
 	for _, o := range changes.Objects {
 		o.Secret = cmp.Or(o.Secret, secrets[o.SecretHash])
-		if err := c.put(ctx, &o); err != nil {
+		if err := c.put(ctx, &o); err != nil && !expiresTooSoon(err) {
 			return fmt.Errorf("writing %s %q: %w", o.Kind, nameOf(&o), err)
 		}
 	}
 	return nil
+}
+
+// expiresTooSoon reports whether Consul refused a token that is about to expire, as it does if the token's turn came late. A
+// later pass omits that token (see withoutExpiring). Only the text identifies this refusal.
+func expiresTooSoon(err error) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && (strings.Contains(e.Body, "ExpirationTime cannot be less than") || strings.Contains(e.Body, "ExpirationTime cannot be before"))
 }
 
 // Consul accepts transactions of 64 operations and 512 KiB of JSON.
@@ -193,7 +213,7 @@ func (c *consul) delete(ctx context.Context, r migrateproto.Ref) error {
 	case r.Kind == migrateproto.KindToken && r.ID == migrateproto.AnonymousID: // it cannot be deleted, so remove its policies
 		return c.send(ctx, http.MethodPut, consulPaths[r.Kind].one+"/"+r.ID, struct{ Description string }{"Anonymous Token"}, nil)
 	default:
-		delete(c.ids, r)
+		delete(c.ids, r.Folded())
 		_, err := c.do(ctx, request{method: http.MethodDelete, path: consulPaths[r.Kind].one + "/" + r.ID}, nil)
 		return err
 	}
@@ -209,7 +229,7 @@ func (c *consul) put(ctx context.Context, o *migrateproto.Object) error {
 	register := func(r api.CatalogRegistration) error {
 		return c.send(ctx, http.MethodPut, "/v1/catalog/register", r, nil)
 	}
-	id, exists := c.ids[o.Ref] // Consul chooses the ID of a new policy, role, binding rule or query
+	id, exists := c.ids[o.Folded()] // Consul chooses the ID of a new policy, role, binding rule or query
 	var body any
 	switch o.Kind {
 	case migrateproto.KindNode:
@@ -230,13 +250,14 @@ func (c *consul) put(ctx context.Context, o *migrateproto.Object) error {
 		r.ID, body = id, &r
 	case migrateproto.KindToken:
 		t := *o.Token
-		t.SecretID, t.CreateTime = o.Secret, time.Time{}
+		t.AccessorID, t.SecretID, t.CreateTime = cmp.Or(id, o.ID), o.Secret, time.Time{}
+		t.AuthMethod = "" // only a login may set it, and an update keeps it
 		t.Policies, t.Roles, body = c.links(migrateproto.KindPolicy, t.Policies), c.links(migrateproto.KindRole, t.Roles), &t
 	case migrateproto.KindQuery:
 		q := *o.Query
 		q.ID, q.Token, body = id, o.Secret, &q
 	default:
-		body = o.Method
+		body = methodForConsul(o.Method)
 	}
 	body = migrateproto.Compact(body) // older versions refuse newer fields, even if they are null
 	method, path := http.MethodPut, consulPaths[o.Kind].one
@@ -250,7 +271,7 @@ func (c *consul) put(ctx context.Context, o *migrateproto.Object) error {
 	if err := c.send(ctx, method, path, body, &created); err != nil {
 		return err
 	}
-	c.ids[o.Ref] = cmp.Or(created.ID, o.ID)
+	c.ids[o.Folded()] = cmp.Or(created.ID, o.ID)
 	return nil
 }
 
@@ -271,7 +292,7 @@ func (c *consul) registerCheck(ctx context.Context, h *api.HealthCheck) error {
 // links returns links with the IDs that their objects have in Consul.
 func (c *consul) links(kind migrateproto.Kind, links []api.ACLLink) (mapped []api.ACLLink) {
 	for _, l := range links {
-		mapped = append(mapped, api.ACLLink{ID: cmp.Or(c.ids[migrateproto.Ref{Kind: kind, ID: l.ID}], l.ID)})
+		mapped = append(mapped, api.ACLLink{ID: cmp.Or(c.ids[migrateproto.Ref{Kind: kind, ID: l.ID}.Folded()], l.ID)})
 	}
 	return mapped
 }

@@ -132,7 +132,8 @@ func (r *runner) planObjects(ctx context.Context, from *migrateproto.Tables) (*o
 	if r.to.Product == Consul {
 		source.adoptIDs(target)
 	}
-	remarks := slices.Concat(r.secretWarnings(source), ignoredRules(source))
+	source, translated := translate(source, target, r.from.Product, r.to.Product, now)
+	remarks := slices.Concat(r.secretWarnings(source), ignoredRules(source), translated)
 	if !r.to.storesSecrets() {
 		source.dropSecrets()
 	}
