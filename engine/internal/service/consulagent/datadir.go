@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // The agent's data directory has a file for each entry that was registered through its API, named by a hash of the ID:
@@ -64,7 +65,7 @@ func (d *dataDir) results(now time.Time) (map[string]*storedResult, error) {
 // tokens returns nil if the agent has not stored any.
 func (d *dataDir) tokens() (map[acl.TokenKind]string, error) {
 	name := filepath.Join(d.path, tokensFile)
-	b, err := os.ReadFile(name)
+	b, err := vfs.OS{}.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil, nil
 	}
@@ -129,7 +130,7 @@ func (p parsedFile[T]) refresh(path string, parse func([]byte) (string, *T)) (pa
 	if p.info != nil && os.SameFile(p.info, info) && p.info.Size() == info.Size() && p.info.ModTime().Equal(info.ModTime()) {
 		return p, nil
 	}
-	b, err := os.ReadFile(path)
+	b, err := vfs.OS{}.ReadFile(path)
 	if err != nil {
 		return p, err
 	}

@@ -52,19 +52,21 @@ type planner struct {
 func plan(s *sources, tokens nodeTokens) []step {
 	p := &planner{sources: s, theirs: translate(s), tokens: tokens, inline: map[string]bool{}}
 	checksOf := map[string][]string{}
-	checks := slices.Sorted(maps.Keys(s.current.Checks))
-	for _, id := range checks {
+	for _, id := range slices.Sorted(maps.Keys(s.current.Checks)) {
 		owner := s.current.Checks[id].Definition.ServiceID
 		checksOf[owner] = append(checksOf[owner], id)
 	}
 	for _, id := range missing(p.theirs.entries.Services, s.current.Services) {
 		p.removeService(id)
 	}
-	for _, id := range slices.Sorted(maps.Keys(s.current.Services)) {
-		p.putService(id, checksOf[id])
-	}
-	for _, id := range checks {
+	for _, id := range checksOf[""] { // they apply to every service
 		p.putCheck(id)
+	}
+	for _, service := range slices.Sorted(maps.Keys(s.current.Services)) {
+		p.putService(service, checksOf[service])
+		for _, id := range checksOf[service] {
+			p.putCheck(id)
+		}
 	}
 	for _, id := range missing(p.theirs.entries.Checks, s.current.Checks) {
 		p.retireCheck(id)
