@@ -86,7 +86,7 @@ func (t ObjectTable) op(act int, o *Object, index uint64) TxnOp {
 func ChangeObjects(ops ...TxnOp) (Command, error) {
 	c := Command{Op: OpObjects, Value: AppendTxn(nil, ops)}
 	for i := range ops {
-		if ops[i].Verb != VerbSet && len(ops[i].Value) > MaxObjectBytes {
+		if ops[i].Verb > lastKeyVerb && len(ops[i].Value) > MaxObjectBytes {
 			return c, fmt.Errorf("%w: the definition has %d bytes, the limit is %d", ErrInvalid, len(ops[i].Value), MaxObjectBytes)
 		}
 	}

@@ -119,6 +119,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	add(health.BackupRetention, n.backups.RetentionProblem())
 	add(health.SetupPending, n.setup.Problem())
 	add(health.Migrating, n.migration.Problem())
+	add(health.Moving, n.migration.MoveProblem())
 	return found
 }
 

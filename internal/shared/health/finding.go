@@ -57,6 +57,8 @@ const (
 	SideUnhealthy      Kind = "side_disk_unhealthy"
 	SetupPending       Kind = "setup_pending"
 	Migrating          Kind = "migration_pending"
+	Moving             Kind = "move_from_consul"
+	MovePaused         Kind = "move_paused"
 	Joining            Kind = "joining"
 	Lagging            Kind = "lagging"
 	PartialPartition   Kind = "partial_partition"
@@ -145,6 +147,7 @@ var kinds = []kindInfo{
 	{BootDisk, 0, "A log or configuration file does not respond", "can use its log and configuration files again"},
 	{SetupPending, repairable, "The cluster does not accept clients yet", "accepts clients now"},
 	{Migrating, 0, "A migration into the cluster is not complete", "has left the migration mode"},
+	{MovePaused, 0, "A switch between Consul and Holdfast holds writes", "has ended the pause of the switch"},
 	{Joining, down | repairable, "A server is not a full member of the cluster yet", "is a full member of the cluster now"},
 	{Lagging, noQuorum, "A server lags behind the leader", "has caught up with the leader"},
 	{NotServing, down, "A server is not ready", "is ready now"},
@@ -175,6 +178,7 @@ var kinds = []kindInfo{
 	{PrefixQuota, 0, "A key prefix is near or above its quota", "has enough space within the quotas of its prefixes again"},
 	{Limited, 0, "Clients exceed a rate, a cap or a size limit", "has clients that stay within their limits again"},
 	{LenientDefault, 0, "The cluster keeps a less secure or less compatible default of an earlier release", "has an explicit setting instead of the earlier default now"},
+	{Moving, 0, "A move from Consul is in progress", "has left this phase of the move from Consul"},
 	{ReadableSecrets, 0, "The cluster stores the secrets of tokens", "stores only hashes of the tokens' secrets now"},
 	{Plaintext, 0, "Other machines can reach a listener without TLS", "has stopped exposing a listener without TLS"},
 	{Weak, 0, "A node runs with a security weakness that Consul also accepts", "runs without the security weakness now"},
@@ -220,7 +224,7 @@ func (k Kind) Repairable() bool { return k.has(repairable) }
 // not make the cluster degraded.
 func (k Kind) Advisory() bool {
 	return slices.Contains([]Kind{
-		Placement, NotLocked, LenientDefault, ReadableSecrets, Revoked, CorruptionKept, PrefixQuota, Limited, UDPBlocked, DuplicateServer,
+		Placement, NotLocked, LenientDefault, Moving, ReadableSecrets, Revoked, CorruptionKept, PrefixQuota, Limited, UDPBlocked, DuplicateServer,
 		Plaintext, Weak, KeyIgnored, TurnedAway, TokenEnding,
 	}, k)
 }

@@ -70,6 +70,7 @@ type State struct {
 	Secrets string `json:"secrets,omitempty"`
 	// Receipt describes the last migration into the cluster. It is nil if none was recorded.
 	Receipt *Receipt `json:"receipt,omitempty"`
+	Move    Move     `json:"move,omitzero"`
 }
 
 // PrefixQuota is the size of the keys under a prefix, and their quota.
@@ -107,11 +108,15 @@ type Begin struct {
 // Changes are applied in the order of the fields, and not atomically.
 type Changes struct {
 	// Run is 0 if the cluster stays open to clients. The request may then change only objects, not keys.
-	Run           uint64   `json:"run"`
+	Run uint64 `json:"run"`
+	// EndSessions removes all sessions, locks and lock delays, and keeps their keys.
+	EndSessions   bool     `json:"end_sessions,omitempty"`
 	DeleteKeys    [][]byte `json:"delete_keys,omitempty"`
 	Keys          []Key    `json:"keys,omitempty"`
 	DeleteObjects []Ref    `json:"delete_objects,omitempty"`
 	Objects       []Object `json:"objects,omitempty"`
+	// Sessions are created with their IDs and locks. One whose check fails is treated as lost.
+	Sessions []Session `json:"sessions,omitempty"`
 }
 
 // Complete opens the cluster to clients. All later indexes are above Index.
@@ -128,6 +133,22 @@ type Tables struct {
 	Sessions []api.Session `json:"sessions"`
 	// Agents are the nodes that run an agent. They and their services are not among the objects.
 	Agents []Agent `json:"agents"`
+	// Delays are the lock delays. Consul does not report them.
+	Delays []Delay `json:"delays,omitempty"`
+}
+
+// A Session is a session with the keys that it holds.
+type Session struct {
+	api.Session
+	Locks [][]byte `json:"locks,omitempty"`
+	// Lost means that the session ends at once, which starts the lock delay of its keys.
+	Lost bool `json:"lost,omitempty"`
+}
+
+// A Delay keeps a key from being locked.
+type Delay struct {
+	Key []byte        `json:"key"`
+	For time.Duration `json:"for"`
 }
 
 // Agent is a node that registers itself.
@@ -135,7 +156,45 @@ type Agent struct {
 	Node     string   `json:"node"`
 	ID       string   `json:"id"`
 	Services []string `json:"services,omitempty"`
+
+	Alive  bool `json:"alive,omitempty"`
+	Server bool `json:"server,omitempty"`
+	// Healthy reports for the ID of each of its service instances whether DNS returns it.
+	Healthy map[string]bool `json:"healthy,omitempty"`
+	// ServedBy and Problem are the report of a client node in front of a Consul agent.
+	ServedBy Cluster `json:"served_by,omitempty"`
+	Problem  string  `json:"problem,omitempty"`
 }
+
+// AgentOf describes a node from its entries in the catalog of either product.
+func AgentOf(node *api.Node, services []api.NodeService, checks []api.HealthCheck) Agent {
+	a := Agent{Node: node.Node, ID: node.ID, Healthy: map[string]bool{}, ServedBy: Cluster(node.Meta[MetaServedBy]), Problem: node.Meta[MetaProblem]}
+	critical := map[string]bool{} // by service ID, which is empty for the node
+	for i := range checks {
+		check := &checks[i]
+		if check.Status == api.HealthCritical {
+			critical[check.ServiceID] = true
+		} else if check.CheckID == serfHealth {
+			a.Alive = true
+		}
+	}
+	for i := range services {
+		service := &services[i]
+		a.Services = append(a.Services, service.Service)
+		if service.ID == serversService {
+			a.Server = true
+			continue
+		}
+		a.Healthy[service.ID] = !critical[""] && !critical[service.ID]
+	}
+	return a
+}
+
+// The entries that a leader maintains in the catalog.
+const (
+	serfHealth     = "serfHealth"
+	serversService = "consul"
+)
 
 // Key is a key with its value. The name need not be UTF-8.
 type Key struct {

@@ -21,7 +21,7 @@ import (
 // fenced before Switched begins, and until it has ended.
 
 // MovePath is the route of the move. GET returns the Move, and PUT takes a Step and returns the new Move. A client node may read
-// it for itself without a token. With ?after=REVISION, GET waits up to MoveWait for a higher revision.
+// it for itself without a token. With ?index=REVISION&wait=1m, GET waits up to MoveWait for a higher revision.
 const MovePath = Path + "/move"
 
 // MoveWait is how long a read of MovePath waits.
@@ -52,6 +52,28 @@ const (
 // ServedByConsul reports whether nodes send reads to Consul in the phase.
 func (p Phase) ServedByConsul() bool { return p == NoMove || p == Preparing || p == Switching }
 
+// Active reports whether a move has started, and is not finalized.
+func (p Phase) Active() bool { return p != NoMove && p != Finalized }
+
+// LeadsTo reports whether a Step may change the phase to next. A step to the same phase resumes it. Only the abort of the
+// migration leads to NoMove.
+func (p Phase) LeadsTo(next Phase) bool {
+	switch p {
+	case NoMove:
+		return next == Preparing
+	case Preparing:
+		return next == Preparing || next == Switching
+	case Switching:
+		return next == Switching || next == Switched || next == Preparing
+	case Switched:
+		return next == Returning || next == Finalized
+	case Returning:
+		return next == Returning || next == Preparing || next == Switched
+	default:
+		return false
+	}
+}
+
 // Move is the stored state of a move.
 type Move struct {
 	Phase Phase `json:"phase"`
@@ -77,7 +99,7 @@ type Step struct {
 	Source   string        `json:"source,omitempty"`
 	Hold     time.Duration `json:"hold,omitempty"`
 	Pause    time.Duration `json:"pause,omitempty"`
-	// Complete is required for the steps that open the cluster: to Switched, and to NoMove.
+	// Complete is required for the step from Switching to Switched, which opens the cluster.
 	Complete *Complete `json:"complete,omitempty"`
 }
 

@@ -84,6 +84,7 @@ var (
 	SettingsRight  = OperatorRight.controlling()
 	SetupRight     = perData(forwardACLWrite).controlling()
 	RestoreRight   = ACLWriteRight.controlling()
+	MoveRight      = perData(forwardACLWrite).controlling() // Guard.Move decides
 )
 
 func perData(forward forwardRule) Right { return Right{kind: ofData, forward: forward} }
@@ -238,6 +239,28 @@ func (g *Guard) AdmitDuringMigration(ctx context.Context, traits routeattr.Set) 
 		return nil
 	}
 	return g.backend.Migration().Confirmed(ctx)
+}
+
+// AdmitWhileReturning refuses changes of replicated data while a fleet switches back to Consul. Sessions can still be renewed.
+func (g *Guard) AdmitWhileReturning(r *http.Request, traits routeattr.Set) error {
+	if r.Method == http.MethodGet || !g.node.Has(request.Migrations) || traits.Has(routeattr.DuringMigration) || traits.Has(routeattr.Renewal) {
+		return nil
+	}
+	if o := request.OriginOf(r.Context()); o != nil && o.Own {
+		return nil
+	}
+	return g.backend.Migration().WriteErr()
+}
+
+// Move is like Migration, but a client node may also read the move for itself.
+func (g *Guard) Move(r *http.Request) (*importer.Migration, error) {
+	if o := request.OriginOf(r.Context()); o == nil || !o.Own || r.Method != http.MethodGet {
+		return g.Migration(r)
+	}
+	if err := g.node.Require(request.Migrations); err != nil {
+		return nil, err
+	}
+	return g.backend.Migration(), nil
 }
 
 // Migration returns the cluster's side of a migration, which requires ACL write permission.

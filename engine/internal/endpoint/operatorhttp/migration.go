@@ -5,8 +5,10 @@ package operatorhttp
 
 import (
 	"bufio"
+	"context"
 	"encoding/json"
 	"net/http"
+	"strconv"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
@@ -100,6 +102,41 @@ func (*Endpoints) MigrationComplete(mig *importer.Migration, w http.ResponseWrit
 		return nil, err
 	}
 	return true, mig.Complete(r.Context(), c)
+}
+
+// MigrationMove reads or changes the phase of a move.
+func (e *Endpoints) MigrationMove(w http.ResponseWriter, r *http.Request, p *request.Params) error {
+	mig, err := e.guard.Move(r)
+	if err != nil {
+		return err
+	}
+	if r.Method == http.MethodGet {
+		return e.readMove(w, r, p, mig)
+	}
+	var step migrateproto.Step
+	if err := readMigration(w, r, &step); err != nil {
+		return err
+	}
+	authz.AuditDetail(r.Context(), "phase", string(step.To))
+	move, err := mig.Step(r.Context(), step)
+	if err != nil {
+		return err
+	}
+	return request.WriteJSON(w, move, p.Pretty)
+}
+
+// readMove responds with this server's move. With ?index, it first waits for a higher revision.
+func (e *Endpoints) readMove(w http.ResponseWriter, r *http.Request, p *request.Params, mig *importer.Migration) error {
+	if p.Index == "" {
+		return request.WriteJSON(w, mig.Move(), p.Pretty)
+	}
+	after, err := strconv.ParseUint(p.Index, 10, 64)
+	if err != nil {
+		return request.BadRequest("Invalid index")
+	}
+	ctx, cancel := context.WithTimeout(r.Context(), migrateproto.MoveWait)
+	defer cancel()
+	return request.WriteJSON(w, mig.AwaitMove(ctx, after, e.node.Stopping), p.Pretty)
 }
 
 // MigrationKeys streams all keys as a JSON array.

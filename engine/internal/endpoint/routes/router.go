@@ -123,6 +123,9 @@ func (rt *Router) serve(w http.ResponseWriter, r *http.Request) error {
 	if err := rt.guard.AdmitDuringMigration(r.Context(), route.traits); err != nil {
 		return err
 	}
+	if err := rt.guard.AdmitWhileReturning(r, route.traits); err != nil {
+		return err
+	}
 	if route == rt.routes.keys {
 		return rt.serveKeys(w, r, path[len(kvPath):])
 	}

@@ -117,6 +117,7 @@ func (e Endpoints) table() []route {
 		{migrateproto.CheckPath, "PUT", operator.Migrating(operator.MigrationCheck), authz.RestoreRight, authz.AwaitWrites, clusterAdmin, actions{"PUT": "migration.check"}},
 		{migrateproto.ChangesPath, "PUT", operator.Migrating(operator.MigrationChanges), authz.RestoreRight, authz.AwaitWrites, clusterAdmin, actions{"PUT": "migration.write"}},
 		{migrateproto.CompletePath, "PUT", operator.Migrating(operator.MigrationComplete), authz.RestoreRight, authz.AwaitWrites, clusterAdmin, actions{"PUT": "migration.complete"}},
+		{migrateproto.MovePath, "GET,PUT", operator.MigrationMove, authz.MoveRight, authz.AwaitWrites, clusterAdmin, actions{"PUT": "migration.move"}},
 
 		{"/v1/session/create", "PUT", kv.CreateSession, authz.PerSession, authz.AwaitNever, sessionData, nil},
 		{"/v1/session/destroy/", "PUT", kv.DestroySession, authz.PerSession, authz.AwaitNever, sessionData, nil},

@@ -7,13 +7,17 @@
 // The cluster is closed while the ACL table of the default partition has a record of the migration. The record is
 // replicated and part of every backup, so incomplete data is never served. Each write of a migration is conditional on the
 // record's index, so a request that outlives its process cannot undo a later write.
+//
+// The move of a running fleet adds a record with its phase (move.go), and copies sessions (sessions.go).
 package importer
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"math"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -65,6 +69,7 @@ type Gate = Migration
 type Migration struct {
 	opts    Options
 	replica feature.Replica
+	move    atomic.Pointer[decodedMove] // nil until the state has a move
 }
 
 // New returns the gate for the replica of the default partition. The caller must install its Hooks.
@@ -79,7 +84,11 @@ func (mig *Migration) Hooks() feature.Hooks {
 func (mig *Migration) admit(cmd []byte) ([]byte, *kv.Result, error) {
 	switch kv.OpOf(cmd) {
 	case kv.OpPut, kv.OpCAS, kv.OpDelete, kv.OpDeleteCAS, kv.OpDeleteTree, kv.OpLock, kv.OpUnlock, kv.OpTxn, kv.OpSwitch, kv.OpRestoreKeys, kv.OpRevert:
-		if err := mig.Err(); err != nil {
+		if err := cmp.Or(mig.Err(), mig.WriteErr()); err != nil {
+			return nil, nil, err
+		}
+	case kv.OpSession: // a migration creates sessions in a closed cluster
+		if err := mig.WriteErr(); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -118,8 +127,9 @@ func (mig *Migration) Confirmed(ctx context.Context) error {
 
 // Problem describes a migration in progress for the status, or returns nil.
 func (mig *Migration) Problem() *api.Problem {
-	p := mig.pending(mig.replica.State().Catalog())
-	if p == nil {
+	catalog := mig.replica.State().Catalog()
+	p := mig.pending(catalog)
+	if p == nil || mig.moveIn(catalog).Phase.Active() {
 		return nil
 	}
 	return &api.Problem{
@@ -157,7 +167,7 @@ func (mig *Migration) State(ctx context.Context) (migrateproto.State, error) {
 	s := migrateproto.State{
 		ClusterID: mig.opts.ClusterID, Datacenter: mig.opts.Datacenter, OtherPartitions: mig.opts.OtherPartitions, Level: m.Level(), Pending: mig.pending(m.Catalog()),
 		Index: max(m.Index(), catalogIndex(m)), KeyIndex: m.Read(kv.Query{Kind: kv.QueryGet}).Index, Data: *mig.opts.Usage(),
-		Secrets: settings.Set[kv.SettingSecretStorage],
+		Secrets: settings.Set[kv.SettingSecretStorage], Move: mig.moveIn(m.Catalog()),
 		Enforces: migrateproto.Enforcement{
 			ExactRules: settings.Enabled(kv.SettingExactRules), AgentTokens: settings.Enabled(kv.SettingEnforceAgentTokens), KeyListPolicy: settings.Enabled(kv.SettingKeyListPolicy),
 		},
@@ -203,6 +213,9 @@ func (mig *Migration) Begin(ctx context.Context, b migrateproto.Begin) (*migrate
 	if err != nil {
 		return nil, err
 	}
+	if phase := mig.moveIn(m.Catalog()).Phase; phase.Active() && !phase.ServedByConsul() {
+		return nil, errMoving(phase)
+	}
 	r := acl.Decode[record](o)
 	if b.Run == 0 {
 		r = record{Source: b.Source, Started: time.Now().UTC().Truncate(time.Second)}
@@ -247,8 +260,30 @@ func (mig *Migration) store(ctx context.Context, r record, index uint64) (*kv.Ob
 	return &o, nil
 }
 
-// Complete opens the cluster, and stores the receipt atomically with that.
+// Complete opens the cluster, and stores the receipt atomically with that. During a move, it accepts only an abort, which also
+// ends the move.
 func (mig *Migration) Complete(ctx context.Context, c migrateproto.Complete) error {
+	m, err := mig.state(ctx)
+	if err != nil {
+		return err
+	}
+	move := mig.moveIn(m.Catalog())
+	stored, _ := m.Catalog().Object(kv.ACL, migrateproto.MoveRecord)
+	var ops []kv.TxnOp
+	switch {
+	case !move.Phase.Active():
+		ops = []kv.TxnOp{unchanged(migrateproto.MoveRecord, &stored)}
+	case move.Phase == migrateproto.Preparing && c.Receipt == nil:
+		aborted := migrateproto.Move{Revision: nextRevision(move.Revision, time.Now())}
+		ops = []kv.TxnOp{setMove(&aborted, stored.ModifyIndex)}
+	default:
+		return errMoving(move.Phase)
+	}
+	return mig.open(ctx, c, ops...)
+}
+
+// open ends the migration, atomically with further operations.
+func (mig *Migration) open(ctx context.Context, c migrateproto.Complete, with ...kv.TxnOp) error {
 	if c.Run == 0 {
 		return fmt.Errorf("%w: the run is missing", kv.ErrInvalid)
 	}
@@ -259,7 +294,7 @@ func (mig *Migration) Complete(ctx context.Context, c migrateproto.Complete) err
 	if err := mig.advance(ctx, kv.AdvanceQueries(c.Index)); err != nil {
 		return err
 	}
-	ops := []kv.TxnOp{fence(o), kv.ACL.Delete(recordName)}
+	ops := append([]kv.TxnOp{fence(o), kv.ACL.Delete(recordName)}, with...)
 	if c.Receipt != nil {
 		text, err := json.Marshal(c.Receipt)
 		if err != nil {
@@ -279,9 +314,12 @@ func (mig *Migration) advance(ctx context.Context, cmd kv.Command) error {
 }
 
 // fence returns an operation that changes nothing, and fails unless the record is unchanged since it was read as o.
-func fence(o *kv.Object) kv.TxnOp {
+func fence(o *kv.Object) kv.TxnOp { return unchanged(recordName, o) }
+
+// unchanged is like fence, for the row with any name.
+func unchanged(name string, o *kv.Object) kv.TxnOp {
 	if o.ModifyIndex == 0 {
-		return kv.ACL.DeleteIf(recordName, 0)
+		return kv.ACL.DeleteIf(name, 0)
 	}
 	return kv.ACL.SetIf(o, o.ModifyIndex)
 }

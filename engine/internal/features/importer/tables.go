@@ -24,6 +24,7 @@ import (
 type Tables struct {
 	catalog  kv.Catalog
 	sessions kv.SessionList
+	delays   []kv.Ended
 }
 
 // Tables returns the newest tables.
@@ -32,7 +33,7 @@ func (mig *Migration) Tables(ctx context.Context) (Tables, error) {
 	if err != nil {
 		return Tables{}, err
 	}
-	return Tables{m.Catalog(), m.Keyspace().Sessions()}, nil
+	return Tables{m.Catalog(), m.Keyspace().Sessions(), m.LockDelays()}, nil
 }
 
 // Encode returns the JSON of a migrateproto.Tables. It converts one element at a time, because together they would occupy
@@ -43,6 +44,7 @@ func (t Tables) Encode(work *cpugate.Work) (*memo.Body, error) {
 		encodeField(work, &out, `{"objects":`, t.objects),
 		encodeField(work, &out, `,"sessions":`, t.sessionSummaries),
 		encodeField(work, &out, `,"agents":`, t.agents),
+		encodeField(work, &out, `,"delays":`, t.lockDelays),
 	)
 	_, _ = io.WriteString(&out, "}") // a builder does not fail
 	return out.Body(), err
@@ -140,7 +142,7 @@ func (t Tables) sessionSummaries(yield func(api.Session) bool) {
 		if s.Delete {
 			behavior = "delete"
 		}
-		if !yield(api.Session{ID: s.ID, Name: s.Name, Node: s.Node, Behavior: behavior}) {
+		if !yield(api.Session{ID: s.ID, Name: s.Name, Node: s.Node, Behavior: behavior, TTL: s.TTL, LockDelay: s.LockDelay}) {
 			return
 		}
 	}
@@ -151,11 +153,16 @@ func (t Tables) agents(yield func(migrateproto.Agent) bool) {
 		if !isAgent(t.catalog, node.Name()) {
 			continue
 		}
-		a := migrateproto.Agent{Node: node.Name(), ID: node.Node().ID}
-		for _, s := range t.catalog.ServicesOf(a.Node) {
-			a.Services = append(a.Services, s.Service)
+		entry := node.Node()
+		if !yield(migrateproto.AgentOf(&entry, t.catalog.ServicesOf(entry.Node), t.catalog.ChecksOf(entry.Node))) {
+			return
 		}
-		if !yield(a) {
+	}
+}
+
+func (t Tables) lockDelays(yield func(migrateproto.Delay) bool) {
+	for _, delay := range t.delays {
+		if !yield(migrateproto.Delay{Key: delay.Keys[0], For: delay.Delay}) {
 			return
 		}
 	}

@@ -33,8 +33,8 @@ func (mig *Migration) Check(ctx context.Context, objects []migrateproto.Object) 
 
 // Apply writes changes. Nothing is written if one is invalid; after any other error, some may have been.
 func (mig *Migration) Apply(ctx context.Context, c *migrateproto.Changes) error {
-	if c.Run == 0 && len(c.Keys)+len(c.DeleteKeys) > 0 {
-		return fmt.Errorf("%w: keys can be written only during a migration", kv.ErrInvalid)
+	if c.Run == 0 && (c.EndSessions || len(c.Keys)+len(c.DeleteKeys)+len(c.Sessions) > 0) {
+		return fmt.Errorf("%w: keys and sessions can be written only during a migration", kv.ErrInvalid)
 	}
 	m, record, err := mig.current(ctx, c.Run)
 	if err != nil {
@@ -44,11 +44,28 @@ func (mig *Migration) Apply(ctx context.Context, c *migrateproto.Changes) error 
 	if err != nil {
 		return err
 	}
+	sessions, err := sessionsOf(c.Sessions)
+	if err != nil {
+		return err
+	}
+	if c.EndSessions {
+		if err := mig.endSessions(ctx, m, record); err != nil {
+			return err
+		}
+	}
 	if index, locks := floors(c); c.Run != 0 && (index > min(m.Index(), catalogIndex(m)) || len(locks) > 0) {
 		if err := mig.advance(ctx, kv.Advance(index, locks)); err != nil {
 			return err
 		}
 	}
+	if err := mig.write(ctx, record, groups); err != nil {
+		return err
+	}
+	return mig.createSessions(ctx, record, sessions)
+}
+
+// write applies groups of operations with few commands, each of which is conditional on the record.
+func (mig *Migration) write(ctx context.Context, record *kv.Object, groups [][]kv.TxnOp) error {
 	ops, size := []kv.TxnOp{fence(record)}, 0
 	for _, group := range groups {
 		if len(ops)+len(group) > kv.MaxTxnOps || size > commandBytes {
