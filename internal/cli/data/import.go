@@ -203,7 +203,7 @@ func (o *importFile) report(keys, there int, r *migrate.Report) error {
 	if len(others) > 0 {
 		fmt.Fprintf(out, "Objects %s: %s\n", what, strings.Join(others, ", "))
 	}
-	printRemarks(out, r)
+	printRemarks(out, r, r.Complete)
 	return nil
 }
 

@@ -105,7 +105,7 @@ func (t *tableImport) run(ctx context.Context, o *importFile, online bool) (*mig
 		e.Next = "Use -force to replace it with the snapshot's."
 	}
 	if err != nil && report != nil {
-		printRemarks(o.Env.Stderr, report)
+		printRemarks(o.Env.Stderr, report, report.Complete)
 	}
 	return report, err
 }

@@ -20,29 +20,43 @@ import (
 )
 
 var migrateCommand = command.Command{
-	Synopsis: "Copy a running Consul cluster into Holdfast, or back",
+	Synopsis: "Move a running Consul fleet to Holdfast, or back",
 	Usage:    "[options]",
 	Help: `Copies keys, ACLs with their secrets, external services and prepared queries, and keeps their IDs.
-Sessions and the services of agents are not copied. The source is only read. Both clusters need a
-management token.
+Both clusters need a management token. Run a command again to resume after an interruption.
 
-Holdfast responds to clients with 503 until a final comparison finds nothing to copy. Without -follow,
-stop all writers first. Run the command again to resume after an interruption.
+A move has no outage. -prepare copies the data, and keeps Holdfast closed while you put a client node
+in front of each agent of Consul. -switch reloads Consul's servers to apply their fence, copies the
+last changes and the sessions, and opens Holdfast. Each step prints the next one.
 
-A target that would grant more access than the source is refused. On the way back, -prune deletes
-only what Holdfast received from Consul and no longer has. A dry run names each deletion.
+  $ holdfast migrate -consul-addr 10.0.0.9:8500 -secrets readable -dry-run
+  $ holdfast migrate -consul-addr 10.0.0.9:8500 -secrets readable -prepare
+  $ holdfast migrate -consul-addr 10.0.0.9:8500 -switch
+  $ holdfast migrate -consul-addr 10.0.0.9:8500 -switch -reverse
+  $ holdfast migrate -finalize
+
+Without these flags, the command copies neither sessions nor the services of agents, and opens Holdfast
+once the clusters are equal. Stop all writers and fence Consul first or, with -follow, before the
+cutover. It is refused while a lock is held or Consul accepts writes.
+
+  $ holdfast migrate -consul-addr 10.0.0.9:8500 -secrets readable -follow
+  $ holdfast migrate -consul-addr 10.0.0.9:8500 -reverse -overwrite -prune
+
+The fence is this configuration on each server of Consul:
+
+  ` + migrate.FenceConfig + `
+
+A target that would grant more access than the source is refused. The way back deletes only what
+Holdfast received from Consul and no longer has. A dry run names each deletion.
 
 Choose how secrets are stored. Consul's Terraform provider, and the way back for new tokens, need
 -secrets readable. Unless the flag or acl.secret_storage is set, the command prompts on a terminal,
-and otherwise stores only hashes and warns.
-
-  $ holdfast migrate -consul-addr 10.0.0.9:8500 -secrets readable -dry-run
-  $ holdfast migrate -consul-addr 10.0.0.9:8500 -secrets readable -follow   (stop the writers, then press Enter)
-  $ holdfast migrate -consul-addr 10.0.0.9:8500 -reverse -overwrite -prune`,
+and otherwise stores only hashes and warns.`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		o := migrateOptions{flags: flags}
 		o.Define(env, flags)
 		o.consul.define(env, flags)
+		o.move.define(flags)
 		flags.BoolVar(&o.DryRun, "dry-run", false, "list what would and would not be copied, and write nothing")
 		flags.BoolVar(&o.follow, "follow", false, "copy changes until the cutover, which Enter or -cutover-file starts")
 		flags.StringVar(&o.cutoverFile, "cutover-file", "", "start the cutover when this `file` is created; implies -follow")
@@ -52,6 +66,8 @@ and otherwise stores only hashes and warns.
 		flags.BoolVar(&o.PruneUncopied, "prune-uncopied", false, "with -prune, also delete what Holdfast has no record of receiving, such as newer data in Consul")
 		flags.BoolVar(&o.AllowWiderAccess, "allow-wider-access", false, "accept a target that grants more access than the source")
 		flags.BoolVar(&o.SkipUnsupported, "skip-unsupported", false, "leave behind what cannot be copied")
+		flags.BoolVar(&o.AllowUnfenced, "allow-unfenced", false, "cut over although Consul accepts writes; later ones are lost")
+		flags.BoolVar(&o.AllowHeldLocks, "allow-held-locks", false, "cut over although the source has locks; a holder that still runs may get a second one")
 		defineSecrets(flags, &o.Secrets)
 		flags.BoolVar(&o.abort, "abort", false, "delete what an incomplete migration has created in Holdfast, and accept clients again")
 		o.approval = command.NewApproval(env, flags, command.ProceedUnattended)
@@ -65,6 +81,7 @@ type migrateOptions struct {
 	migrate.Options
 	flags                        *flag.FlagSet
 	consul                       consulFlags
+	move                         moveFlags
 	approval                     *command.Approval
 	cutoverFile                  string
 	follow, reverse, abort, json bool
@@ -105,6 +122,12 @@ func (o *migrateOptions) run(ctx context.Context, args []string) error {
 	if err := o.validate(args); err != nil {
 		return err
 	}
+	if err := o.validateMove(); err != nil {
+		return err
+	}
+	if o.move.steps() > 0 {
+		return o.runMove(ctx)
+	}
 	if !o.abort && o.consul.address == "" {
 		return command.Usage("-consul-addr or CONSUL_HTTP_ADDR is required")
 	}
@@ -119,15 +142,12 @@ func (o *migrateOptions) run(ctx context.Context, args []string) error {
 	if o.abort {
 		return o.runAbort(ctx, target, to)
 	}
-	cfg, err := o.consul.config(o.Env)
+	consul, done, err := o.connectConsul(ctx)
+	defer done()
 	if err != nil {
 		return err
 	}
-	source, from, done, err := migrate.Connect(ctx, cfg)
-	if err != nil {
-		return unreachable("Consul", "Check -consul-addr, -consul-token-file and -consul-ca-file.", err)
-	}
-	defer done()
+	source, from := consul.Target, consul.Info
 	if o.reverse {
 		source, from, target, to = target, to, source, from
 	}
@@ -189,7 +209,7 @@ func unreachable(product, next string, err error) error {
 func (o *migrateOptions) awaitCutover(ctx context.Context) <-chan struct{} {
 	requested := make(chan struct{})
 	if o.cutoverFile == "" {
-		o.Progress("Following changes. To cut over, stop all writers and press Enter")
+		o.Progress("Following changes. To cut over, stop all writers, fence Consul, and press Enter")
 		o.Env.DiscardInput()
 		go func() { // runs until the process exits if nothing is typed
 			if _, err := bufio.NewReader(o.Env.Stdin).ReadString('\n'); err == nil {
@@ -198,7 +218,7 @@ func (o *migrateOptions) awaitCutover(ctx context.Context) <-chan struct{} {
 		}()
 		return requested
 	}
-	o.Progress("Following changes. To cut over, stop all writers and create %s", o.cutoverFile)
+	o.Progress("Following changes. To cut over, stop all writers, fence Consul, and create %s", o.cutoverFile)
 	go func() {
 		for tick := time.Tick(cutoverPoll); ctx.Err() == nil; <-tick {
 			if _, err := os.Lstat(o.cutoverFile); err == nil {

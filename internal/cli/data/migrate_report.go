@@ -22,7 +22,8 @@ func printableProgress(env *command.Env) func(string, ...any) {
 	return func(format string, args ...any) { progress("%s", printable.Line(fmt.Sprintf(format, args...))) }
 }
 
-func printReport(out io.Writer, r *migrate.Report) error {
+// printFindings prints the counts and lists of a report. succeeded means that all of its writes were made.
+func printFindings(out io.Writer, r *migrate.Report, succeeded bool) error {
 	printable.Fprintf(out, "From %s to %s\n\n", r.Source, r.Target)
 	t := command.NewTable(out)
 	t.Row("Kind", "Total", "Create", "Update", "Delete", "Only in target")
@@ -32,7 +33,14 @@ func printReport(out io.Writer, r *migrate.Report) error {
 	if err := t.Flush(); err != nil {
 		return err
 	}
-	printRemarks(out, r)
+	printRemarks(out, r, succeeded)
+	return nil
+}
+
+func printReport(out io.Writer, r *migrate.Report) error {
+	if err := printFindings(out, r, r.Complete); err != nil {
+		return err
+	}
 	switch notCopied, onlyInTarget := r.Differences(); {
 	case r.DryRun:
 		fmt.Fprintln(out, "\nThis was a dry run: nothing was written.")
@@ -45,12 +53,12 @@ func printReport(out io.Writer, r *migrate.Report) error {
 }
 
 // printRemarks prints what a report lists besides its counts.
-func printRemarks(out io.Writer, r *migrate.Report) {
+func printRemarks(out io.Writer, r *migrate.Report, succeeded bool) {
 	item := func(i migrate.Item) string { return fmt.Sprintf("%s %.100q: %s", i.Kind, i.Name, i.Reason) }
 	text := func(s string) string { return s }
 	if len(r.Deleted) > 0 { // unlike the other lists, it is never shortened
 		title := "To be deleted from the target"
-		if r.Complete {
+		if succeeded {
 			title = "Deleted from the target"
 		} else if r.Started {
 			title = "Deleted from the target, unless the error prevented it"

@@ -27,9 +27,17 @@ func Abort(ctx context.Context, t Target, info Info) (Aborted, error) {
 	if info.Pending == nil {
 		return done, &agentapi.Error{What: "nothing was changed", Why: "no migration into this cluster is in progress", Next: "Check the address."}
 	}
+	if phase := info.Move.Phase; phase.Active() && phase != migrateproto.Preparing {
+		return done, &agentapi.Error{What: "nothing was changed", Why: "Consul may be fenced", Next: "Run holdfast migrate -switch -reverse first."}
+	}
 	pending, err := t.Begin(ctx, migrateproto.Begin{Source: info.Pending.Source, Run: info.Pending.Run})
 	if err != nil {
 		return done, err
+	}
+	if info.Move.Phase.Active() {
+		if err := t.Apply(ctx, &migrateproto.Changes{Run: pending.Run, EndSessions: true}); err != nil {
+			return done, err
+		}
 	}
 	out := newKeyWriter(ctx, t, pending.Run)
 	err = out.close(t.Keys(ctx, func(k *migrateproto.Key) error {

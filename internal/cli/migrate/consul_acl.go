@@ -36,13 +36,22 @@ func consulEnforces(keyListPolicy bool) migrateproto.Enforcement {
 // agentSelf is the response to /v1/agent/self.
 type agentSelf struct {
 	Config struct {
-		Datacenter, Version string
-		Server              bool
+		Datacenter, Version, NodeName string
+		Server                        bool
 	}
 	DebugConfig struct {
 		ACLDefaultPolicy       string
 		ACLResolverSettings    struct{ ACLDefaultPolicy string }
 		ACLEnableKeyListPolicy *bool
+		RequestLimitsWriteRate *float64 // nil before Consul 1.15
+		SessionTTLMin          string
+	}
+	Stats struct {
+		Raft struct {
+			Last    string `json:"last_log_index"`
+			Applied string `json:"applied_index"`
+			Pending string `json:"fsm_pending"`
+		}
 	}
 }
 

@@ -10,6 +10,9 @@
 // The last pass is followed by a comparison with the target's own checksum. A Holdfast target opens to clients only if that
 // finds no difference and the source did not change meanwhile.
 //
+// The cutover is refused while Consul accepts writes, or while the source has locks (cutover.go). Package move switches a running
+// fleet instead: it orders the steps itself (copy.go), and also copies the sessions.
+//
 // A Source has no method that writes. What the target held before is changed only with Options.Overwrite or Options.Prune.
 //
 // An object is deleted from the target only with evidence that the source once had it:

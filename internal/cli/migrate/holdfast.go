@@ -120,6 +120,27 @@ func (h *holdfast) Complete(ctx context.Context, c migrateproto.Complete) error 
 	return h.send(ctx, http.MethodPut, migrateproto.CompletePath, c, nil)
 }
 
+// A Keeper is a Holdfast cluster, which stores the phase of a move.
+type Keeper struct{ h *holdfast }
+
+// KeeperOf returns the Keeper of a cluster from ConnectHoldfast.
+func KeeperOf(t Target) (Keeper, bool) {
+	h, ok := t.(*holdfast)
+	return Keeper{h}, ok
+}
+
+// Move returns the current move.
+func (k Keeper) Move(ctx context.Context) (migrateproto.Move, error) {
+	s, err := k.h.state(ctx)
+	return s.Move, err
+}
+
+// Step changes the phase of the move.
+func (k Keeper) Step(ctx context.Context, step *migrateproto.Step) (move migrateproto.Move, err error) {
+	err = k.h.send(ctx, http.MethodPut, migrateproto.MovePath, step, &move)
+	return move, err
+}
+
 // A request is full with this many items or bytes.
 const (
 	batchItems = 1000

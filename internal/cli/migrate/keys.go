@@ -40,7 +40,7 @@ func (r *runner) loadKeys(ctx context.Context) error {
 			return nil
 		}
 		keys[name] = keyState{
-			digest: k.Digest(), size: keyBytes(k), index: k.ModifyIndex, origin: r.history.ofKey(k),
+			digest: k.Digest(), size: keyBytes(k), index: k.ModifyIndex, origin: r.originOf(k),
 			copied: r.keys[name].copied || r.pending != nil && k.ModifyIndex > r.pending.KeyIndex,
 		}
 		return nil
@@ -49,6 +49,16 @@ func (r *runner) loadKeys(ctx context.Context) error {
 		r.keys, r.unstorable, r.keyIndex = keys, unstorable, 0
 	}
 	return err
+}
+
+// originOf returns the provenance of a key of the target. The fence does not keep Consul from releasing the locks of a move, so
+// their indexes do not show that a client has written them.
+func (r *runner) originOf(k *migrateproto.Key) provenance {
+	origin := r.history.ofKey(k)
+	if r.moving && origin == newer && k.LockIndex > 0 {
+		return received
+	}
+	return origin
 }
 
 // checksum returns the checksum of the keys that the target should have.
@@ -66,6 +76,7 @@ type keyPass struct {
 	out    *keyWriter
 	locked []*migrateproto.Key // locked keys, which finish handles once the sessions are known
 	locks  []Lock
+	freed  [][]byte  // the keys that were locked once, and are not now; only in a move
 	report time.Time // when progress was last reported
 	// prefixGrowth is the part of growth under each prefix that has a quota in the target.
 	prefixGrowth map[string]int64
@@ -77,6 +88,9 @@ func (p *keyPass) visit(k *migrateproto.Key) error {
 	if k.Session != "" {
 		p.locked = append(p.locked, k)
 		return nil
+	}
+	if k.LockIndex > 0 && p.r.moving {
+		p.freed = append(p.freed, k.Name)
 	}
 	if c := p.count(migrateproto.KindKey); c.Total > 0 && c.Total%1000 == 0 && time.Since(p.report) > progressInterval {
 		p.report = time.Now()
@@ -144,7 +158,7 @@ func (p *keyPass) grow(name string, bytes int64) {
 	}
 }
 
-// finish handles the locked keys, as if their sessions had ended, and the keys that only the target has.
+// finish handles the locked keys, as if their sessions had ended unless those move too, and the keys that only the target has.
 func (p *keyPass) finish(sessions []api.Session) error {
 	byID := make(map[string]api.Session, len(sessions))
 	for _, s := range sessions {
@@ -153,6 +167,10 @@ func (p *keyPass) finish(sessions []api.Session) error {
 	for _, k := range p.locked {
 		s, alive := byID[k.Session] // a missing session means that the key has changed since it was read
 		lock := Lock{Key: string(k.Name), Session: k.Session, SessionName: s.Name, Node: s.Node, Copied: alive && s.Behavior != "delete"}
+		if p.r.moving {
+			lock.Copied = true
+			k.LockIndex = max(k.LockIndex, 1) - 1 // the copy of the session locks the key again
+		}
 		if p.locks = append(p.locks, lock); !lock.Copied {
 			p.skipped = append(p.skipped, migrateproto.KeyRef(lock.Key))
 		} else if err := p.compare(k); err != nil {

@@ -56,15 +56,20 @@ func (r *runner) pass(ctx context.Context, write bool, interrupt <-chan struct{}
 	for i := range plan.put {
 		r.markCopied(&plan.put[i])
 	}
-	return changes + plan.changes(), writeObjects(ctx, r.target, r.run(), plan)
+	return changes + plan.changes(), writeObjects(ctx, r.writer(), r.run(), plan)
 }
 
 // describe updates the report with the latest comparison.
 func (r *runner) describe(writes *findings, plan *objectPlan, source *migrateproto.Tables) {
 	r.report.fill(writes, &findings{wider: widerSettings(&r.from, &r.to)}, &r.lastKeys.findings, &plan.findings)
-	r.report.NotCopied = slices.Concat([]string{}, NotCopied(source), r.from.Notes, autopilotNote(&r.from, &r.to))
-	r.report.Warnings = append(warnings(&r.from, &r.to), plan.warnings...)
-	r.report.Locks, r.report.SourceIndex = append([]Lock{}, r.lastKeys.locks...), r.source.Index()
+	r.tables = *source
+	left, locks := source, r.lastKeys.locks
+	if r.moving { // sessions, locks and the services of agents move too
+		left, locks = &migrateproto.Tables{Objects: source.Objects}, nil
+	}
+	r.report.NotCopied = slices.Concat([]string{}, NotCopied(left), r.from.Notes, autopilotNote(&r.from, &r.to))
+	r.report.Warnings = append(warnings(&r.from, &r.to), slices.Concat(plan.warnings, r.remarks)...)
+	r.report.Locks, r.report.SourceIndex = append([]Lock{}, locks...), r.source.Index()
 }
 
 // passKeys compares the keys, and writes the differences if write is set. index is the source's KeyIndex at the start of
@@ -74,7 +79,7 @@ func (r *runner) passKeys(ctx context.Context, index uint64, write bool, interru
 	r.keyIndex = 0
 	p := &keyPass{r: r, report: time.Now(), prefixGrowth: map[string]int64{}}
 	if write {
-		p.out = newKeyWriter(ctx, r.target, r.run())
+		p.out = newKeyWriter(ctx, r.writer(), r.run())
 	}
 	err = r.readKeys(ctx, index, interrupt, p.visit)
 	if err == nil {

@@ -32,6 +32,8 @@ type Options struct {
 	Merge bool
 	// SkipUnsupported permits a migration that leaves keys or objects behind.
 	SkipUnsupported bool
+	// AllowUnfenced permits a cutover from a Consul cluster that accepts writes, and AllowHeldLocks one while the source has locks.
+	AllowUnfenced, AllowHeldLocks bool
 	// Secrets is the operator's choice for the setting acl.secret_storage of a Holdfast target. If it is empty, the setting
 	// stays as it is.
 	Secrets string
@@ -59,7 +61,11 @@ type runner struct {
 	source   Source
 	target   Target
 	from, to Info
-	pending  *migrateproto.Pending // nil unless the target is closed
+	pending  *migrateproto.Pending       // nil unless the target is closed
+	moving   bool                        // the caller of a Copy also copies the sessions
+	guard    func(context.Context) error // as in NewCopy, or nil
+	tables   migrateproto.Tables         // of the source, as last read
+	remarks  []string                    // warnings that no pass repeats
 
 	keys       map[string]keyState // of the target
 	unstorable map[string]string   // the keys of the target that Holdfast cannot store, with the reasons; they are not in keys
@@ -81,20 +87,16 @@ type runner struct {
 // Run migrates. from and to are the descriptions of source and target. The report is nil if the clusters were not compared; it may
 // accompany an error.
 func Run(ctx context.Context, source Source, from Info, target Target, to Info, o Options) (*Report, error) {
-	r := &runner{
-		Options: o, source: source, target: target, from: from, to: to, pending: to.Pending, lastKeys: &keyPass{}, copied: map[migrateproto.Ref]bool{}, history: historyOf(&from, &to, &o),
-		report: &Report{Source: from.Name(), Target: to.Name(), DryRun: o.DryRun, Warnings: warnings(&from, &to)},
+	r := newRunner(source, &from, target, &to, &o)
+	err := r.prepare(ctx)
+	if err == nil && !o.DryRun && o.Follow == nil { // before the target is closed
+		err = cmp.Or(r.lockRefusal(), r.fenceRefusal(ctx))
 	}
-	err := cmp.Or(compatible(&from, &to), checkSecrets(&to, o.Secrets))
-	if err == nil {
-		if to.Product == Holdfast {
-			r.to.Secrets = cmp.Or(o.Secrets, to.Secrets)
-			r.report.Secrets = cmp.Or(r.to.Secrets, kv.SecretsHashed)
-		}
-		err = r.plan(ctx)
+	if err == nil && !o.DryRun {
+		err = r.prepareTarget(ctx, to.Secrets)
 	}
-	if err == nil && !o.DryRun && r.to.Secrets != to.Secrets && to.Level >= kv.Level11 {
-		err = r.setSecretStorage(ctx)
+	if err == nil && !o.DryRun {
+		err = r.reopenConsul(ctx)
 	}
 	if err == nil && !o.DryRun {
 		err = r.persist(ctx)
@@ -108,6 +110,33 @@ func Run(ctx context.Context, source Source, from Info, target Target, to Info, 
 	notCopied, onlyInTarget := r.report.Differences()
 	r.report.Started, r.report.Equal = r.started, r.report.Complete && notCopied+onlyInTarget == 0
 	return r.report, r.explain(err)
+}
+
+func newRunner(source Source, from *Info, target Target, to *Info, o *Options) *runner {
+	return &runner{
+		Options: *o, source: source, target: target, from: *from, to: *to, pending: to.Pending, lastKeys: &keyPass{}, copied: map[migrateproto.Ref]bool{}, history: historyOf(from, to, o),
+		report: &Report{Source: from.Name(), Target: to.Name(), DryRun: o.DryRun, Warnings: warnings(from, to)},
+	}
+}
+
+// prepare checks that the migration may start. It writes nothing.
+func (r *runner) prepare(ctx context.Context) error {
+	if err := cmp.Or(compatible(&r.from, &r.to), checkSecrets(&r.to, r.Secrets), r.moveRefusal()); err != nil {
+		return err
+	}
+	if r.to.Product == Holdfast {
+		r.to.Secrets = cmp.Or(r.Secrets, r.to.Secrets)
+		r.report.Secrets = cmp.Or(r.to.Secrets, kv.SecretsHashed)
+	}
+	return r.plan(ctx)
+}
+
+// prepareTarget applies the choice of how secrets are stored. stored is the target's current one.
+func (r *runner) prepareTarget(ctx context.Context, stored string) error {
+	if r.to.Secrets == stored || r.to.Level < kv.Level11 {
+		return nil
+	}
+	return r.setSecretStorage(ctx)
 }
 
 func (r *runner) progress(format string, args ...any) {
@@ -182,9 +211,18 @@ func (r *runner) migrate(ctx context.Context) error {
 
 // begin closes the target, which fences all earlier requests, and reads its keys.
 func (r *runner) begin(ctx context.Context) error {
-	if r.started = true; r.Online {
+	r.started = true
+	if r.Online {
 		return nil
 	}
+	if err := r.close(ctx); err != nil {
+		return err
+	}
+	return r.loadKeys(ctx)
+}
+
+func (r *runner) close(ctx context.Context) error {
+	r.started = true
 	pending, err := r.target.Begin(ctx, migrateproto.Begin{Source: r.from.Name(), Run: r.run()})
 	if err != nil {
 		return err
@@ -192,11 +230,11 @@ func (r *runner) begin(ctx context.Context) error {
 	switch {
 	case pending != nil && r.pending == nil:
 		r.progress("Closed %s to clients until the migration is complete", r.to.Name())
-	case pending != nil:
+	case pending != nil && !r.moving:
 		r.progress("Resuming the migration that started at %s", pending.Started.Format(time.RFC3339))
 	}
 	r.pending = pending
-	return r.loadKeys(ctx)
+	return nil
 }
 
 // follow copies changes until the cutover is requested. It rests as long as a pass took, to limit the load on the source.
@@ -231,17 +269,34 @@ func (r *runner) finish(ctx context.Context) error {
 	if err := r.refreshAccess(ctx); err != nil {
 		return err
 	}
+	if err := r.fenceRefusal(ctx); err != nil {
+		return err
+	}
+	if err := r.equalize(ctx); err != nil {
+		return err
+	}
+	if err := r.lockRefusal(); err != nil {
+		return err
+	}
+	r.completing = true
+	if r.Online {
+		return nil
+	}
+	return r.target.Complete(ctx, r.completion())
+}
+
+func (r *runner) completion() migrateproto.Complete {
+	return migrateproto.Complete{Run: r.run(), Index: r.report.SourceIndex, Receipt: r.receipt}
+}
+
+// equalize copies until a comparison finds no difference.
+func (r *runner) equalize(ctx context.Context) error {
 	var difference string
 	for range cutoverAttempts {
 		var err error
-		if difference, err = r.converge(ctx); err != nil {
+		difference, err = r.converge(ctx)
+		if err != nil || difference == "" {
 			return err
-		}
-		if difference == "" {
-			if r.completing = true; r.Online {
-				return nil
-			}
-			return r.target.Complete(ctx, migrateproto.Complete{Run: r.run(), Index: r.report.SourceIndex, Receipt: r.receipt})
 		}
 		r.progress("Comparing again: %s", difference)
 	}
@@ -250,7 +305,7 @@ func (r *runner) finish(ctx context.Context) error {
 
 // refreshAccess reads the ACL settings of both clusters again, because they may have changed while the migration was following.
 func (r *runner) refreshAccess(ctx context.Context) error {
-	if r.Follow == nil {
+	if r.Follow == nil && !r.moving {
 		return nil
 	}
 	from, err := r.source.Describe(ctx)

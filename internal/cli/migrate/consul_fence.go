@@ -1,0 +1,260 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package migrate
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/google/uuid"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+)
+
+// The fence is a rate limit of zero writes on each server of Consul. The operator puts it into their configuration, or removes
+// it, and a reload applies it. It refuses all writes of clients, but not the leader's own, such as the expiry of a session.
+
+// FenceConfig is the configuration that fences a server.
+const FenceConfig = `limits { request_limits { mode = "enforcing", write_rate = 0 } }`
+
+const (
+	// serverTimeout limits a request to one server, so that a dead one does not prolong a pause.
+	serverTimeout = 10 * time.Second
+	// reloadDelay is how long a server may take to apply a reloaded limit. It updates its limiters once per second.
+	reloadDelay = 3 * time.Second
+	fencePoll   = 20 * time.Millisecond
+)
+
+// A Fence is the state of Consul's servers.
+type Fence []FencedServer
+
+// A FencedServer is one server of Consul.
+type FencedServer struct {
+	Node   string
+	Leader bool
+	// Fenced means that its write rate is zero, and that it has refused a write.
+	Fenced bool
+	// Err is why its state is unknown.
+	Err error
+
+	client *client
+	self   agentSelf
+}
+
+// Complete reports whether every server is fenced.
+func (f Fence) Complete() bool {
+	return len(f) > 0 && !slices.ContainsFunc(f, func(s FencedServer) bool { return !s.Fenced })
+}
+
+// Any reports whether a server is fenced.
+func (f Fence) Any() bool {
+	return slices.ContainsFunc(f, func(s FencedServer) bool { return s.Fenced })
+}
+
+// Unknown returns an error that names the servers whose state is unknown, or nil.
+func (f Fence) Unknown() error {
+	var errs []error
+	for i := range f {
+		if f[i].Err != nil {
+			errs = append(errs, fmt.Errorf("server %s: %w", f[i].Node, f[i].Err))
+		}
+	}
+	return errors.Join(errs...)
+}
+
+// Gaps describes the servers that are not fenced.
+func (f Fence) Gaps() string {
+	var gaps []string
+	for i := range f {
+		switch s := &f[i]; {
+		case s.Err != nil:
+			gaps = append(gaps, fmt.Sprintf("server %s cannot be checked (%v)", s.Node, s.Err))
+		case !s.Fenced:
+			gaps = append(gaps, fmt.Sprintf("server %s is not fenced", s.Node))
+		}
+	}
+	return strings.Join(gaps, "; ")
+}
+
+// at returns a client for one address.
+func (c *client) at(base *url.URL) *client {
+	return &client{http: c.http, header: c.header, bases: []*url.URL{base}}
+}
+
+func (c *client) agentSelf(ctx context.Context) (self agentSelf, err error) {
+	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
+	defer cancel()
+	_, err = c.do(ctx, request{method: http.MethodGet, path: "/v1/agent/self"}, into(&self))
+	return self, err
+}
+
+// servers returns the members of Consul's raft configuration. One that the operator has not listed is expected on its raft
+// address, with the port of the first listed address.
+func (f Fleet) servers(ctx context.Context) (Fence, error) {
+	var raft api.RaftConfiguration
+	if _, err := f.c.get(ctx, "/v1/operator/raft/configuration", &raft); err != nil {
+		return nil, err
+	}
+	selves := make([]agentSelf, len(f.c.bases))
+	var wg sync.WaitGroup
+	for i, base := range f.c.bases {
+		wg.Go(func() { selves[i], _ = f.c.at(base).agentSelf(ctx) }) // a server without a response is tried again below
+	}
+	wg.Wait()
+	fence := make(Fence, len(raft.Servers))
+	for i, member := range raft.Servers {
+		base := *f.c.bases[0]
+		host, _, _ := net.SplitHostPort(member.Address) // a malformed one fails to connect
+		base.Host = net.JoinHostPort(host, base.Port())
+		if listed := slices.IndexFunc(selves, func(s agentSelf) bool { return s.Config.NodeName == member.Node }); listed >= 0 {
+			base = *f.c.bases[listed]
+		}
+		fence[i] = FencedServer{Node: member.Node, Leader: member.Leader, client: f.c.at(&base)}
+	}
+	return fence, nil
+}
+
+// inspect updates the state of a server.
+func (s *FencedServer) inspect(ctx context.Context) {
+	s.Fenced = false
+	s.self, s.Err = s.client.agentSelf(ctx)
+	if s.Err == nil && s.self.Config.NodeName != s.Node {
+		s.Err = fmt.Errorf("%s is the node %.80q: list the addresses of all servers", s.client.bases[0].Host, s.self.Config.NodeName)
+	}
+	if s.Err == nil && s.limited() {
+		s.Fenced, s.Err = s.refusesWrites(ctx)
+	}
+}
+
+// limited reports whether the server's configuration has a write rate of zero.
+func (s *FencedServer) limited() bool {
+	rate := s.self.DebugConfig.RequestLimitsWriteRate
+	return rate != nil && *rate == 0
+}
+
+// refusesWrites renews a session that does not exist. Consul counts that as a write.
+func (s *FencedServer) refusesWrites(ctx context.Context) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
+	defer cancel()
+	_, err := s.client.do(ctx, request{method: http.MethodPut, path: "/v1/session/renew/" + uuid.NewString()}, nil)
+	e, responded := errors.AsType[*api.Error](err)
+	switch {
+	case !responded:
+		return false, err
+	case migrateproto.IsFenceRefusal(e.Status, e.Body):
+		return true, nil
+	case e.Status == http.StatusNotFound:
+		return false, nil
+	}
+	return false, err
+}
+
+// reload makes a server read its configuration, and waits until it enforces what it has read.
+func (s *FencedServer) reload(ctx context.Context) {
+	bounded, cancel := context.WithTimeout(ctx, serverTimeout)
+	defer cancel()
+	if _, err := s.client.do(bounded, request{method: http.MethodPut, path: "/v1/agent/reload"}, nil); err != nil {
+		s.Err = fmt.Errorf("reloading it: %w", err)
+		return
+	}
+	for end := time.Now().Add(reloadDelay); ; {
+		s.inspect(ctx)
+		if s.Err != nil || s.Fenced == s.limited() || time.Now().After(end) || !retry.Sleep(ctx, fencePoll) {
+			return
+		}
+	}
+}
+
+// each calls do concurrently for the servers that selects accepts.
+func (f Fence) each(ctx context.Context, do func(*FencedServer, context.Context), selects func(*FencedServer) bool) {
+	var wg sync.WaitGroup
+	for i := range f {
+		if s := &f[i]; selects(s) {
+			wg.Go(func() { do(s, ctx) })
+		}
+	}
+	wg.Wait()
+}
+
+// Fence returns the state of the fence.
+func (f Fleet) Fence(ctx context.Context) (Fence, error) {
+	fence, err := f.servers(ctx)
+	fence.each(ctx, (*FencedServer).inspect, func(*FencedServer) bool { return true })
+	return fence, err
+}
+
+// Enforce reloads the servers that are not fenced. The leader is last, and is left alone unless all others are fenced, because
+// Consul accepts writes until then. If the fence is complete, Enforce returns once every write that it let through is applied.
+func (f Fleet) Enforce(ctx context.Context) (Fence, error) {
+	fence, err := f.Fence(ctx)
+	if err != nil || fence.Unknown() != nil {
+		return fence, err
+	}
+	openFollower := func(s *FencedServer) bool { return !s.Fenced && !s.Leader }
+	fence.each(ctx, (*FencedServer).reload, openFollower)
+	if slices.ContainsFunc(fence, func(s FencedServer) bool { return openFollower(&s) }) {
+		return fence, nil
+	}
+	fence.each(ctx, (*FencedServer).reload, func(s *FencedServer) bool { return !s.Fenced })
+	if !fence.Complete() {
+		return fence, nil
+	}
+	return fence, fence.awaitApplied(ctx)
+}
+
+// awaitApplied waits until the leader has applied its whole log. Even a consistent read does not wait for an entry that is not
+// committed yet, and its client would be told of a success after the copy.
+func (f Fence) awaitApplied(ctx context.Context) error {
+	i := slices.IndexFunc(f, func(s FencedServer) bool { return s.Leader })
+	if i < 0 {
+		return transientError{errors.New("there is no leader in Consul")}
+	}
+	for end := time.Now().Add(reloadDelay); time.Now().Before(end); {
+		self, err := f[i].client.agentSelf(ctx)
+		if raft := &self.Stats.Raft; err != nil || raft.Last == raft.Applied && raft.Pending == "0" {
+			return err
+		}
+		if !retry.Sleep(ctx, fencePoll) {
+			return ctx.Err()
+		}
+	}
+	return transientError{errors.New("the leader of Consul has not applied its log")}
+}
+
+// Lift reloads the servers that are fenced, the leader first. If none remains fenced, it returns once a write succeeds.
+func (f Fleet) Lift(ctx context.Context) (Fence, error) {
+	fence, err := f.Fence(ctx)
+	if err != nil {
+		return fence, err
+	}
+	fence.each(ctx, (*FencedServer).reload, func(s *FencedServer) bool { return s.Fenced && s.Leader })
+	if slices.ContainsFunc(fence, func(s FencedServer) bool { return s.Fenced && s.Leader }) {
+		return fence, nil
+	}
+	fence.each(ctx, (*FencedServer).reload, func(s *FencedServer) bool { return s.Fenced })
+	for _, leader := range []bool{true, false} { // a follower would retry for seconds at a leader that still refuses
+		fence.each(ctx, (*FencedServer).awaitWrites, func(s *FencedServer) bool { return s.Leader == leader && s.Err == nil && !s.Fenced })
+	}
+	return fence, nil
+}
+
+// awaitWrites waits until a server whose limit was removed has stopped enforcing it.
+func (s *FencedServer) awaitWrites(ctx context.Context) {
+	for end := time.Now().Add(reloadDelay); ; {
+		s.Fenced, s.Err = s.refusesWrites(ctx)
+		if !s.Fenced || time.Now().After(end) || !retry.Sleep(ctx, fencePoll) {
+			return
+		}
+	}
+}

@@ -1,0 +1,67 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package migrate
+
+import (
+	"context"
+	"errors"
+	"net/http"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// A Fleet is a Consul cluster's servers (consul_fence.go), agents and sessions (consul_sessions.go).
+type Fleet struct{ c *consul }
+
+// FleetOf returns the Fleet of a cluster from Connect, if that is Consul.
+func FleetOf(s Source) (Fleet, bool) {
+	c, ok := s.(*consul)
+	return Fleet{c}, ok
+}
+
+// ErrNotServer means that an address is not that of a Consul server.
+var ErrNotServer = errors.New("an address of Consul is that of a client agent")
+
+// CheckAddresses returns ErrNotServer if an address leads to a client agent. A move redirects the ports of those.
+func (f Fleet) CheckAddresses(ctx context.Context) error {
+	return inParallel(ctx, len(f.c.bases), func(ctx context.Context, i int) error {
+		self, err := f.c.at(f.c.bases[i]).agentSelf(ctx)
+		if err == nil && !self.Config.Server {
+			return ErrNotServer
+		}
+		return nil
+	})
+}
+
+// Agents returns the nodes that run an agent, with the health of their services. Only the route of Consul's console returns
+// them with one request.
+func (f Fleet) Agents(ctx context.Context) ([]migrateproto.Agent, error) {
+	var nodes []struct {
+		ID, Node string
+		Services []struct{ ID, Service string }
+		Checks   []struct{ CheckID, ServiceID, Status string }
+	}
+	if _, err := f.c.do(ctx, request{method: http.MethodGet, path: "/v1/internal/ui/nodes", query: "consistent"}, into(&nodes)); err != nil {
+		return nil, err
+	}
+	var agents []migrateproto.Agent
+	for _, node := range nodes {
+		var services []api.NodeService
+		for _, s := range node.Services {
+			services = append(services, api.NodeService{ID: s.ID, Service: s.Service})
+		}
+		var checks []api.HealthCheck
+		isAgent := false
+		for _, c := range node.Checks {
+			checks = append(checks, api.HealthCheck{CheckID: c.CheckID, ServiceID: c.ServiceID, Status: c.Status})
+			isAgent = isAgent || c.CheckID == consuldata.SerfHealth
+		}
+		if isAgent {
+			agents = append(agents, migrateproto.AgentOf(&api.Node{ID: node.ID, Node: node.Node}, services, checks))
+		}
+	}
+	return agents, nil
+}

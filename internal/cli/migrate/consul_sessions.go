@@ -1,0 +1,151 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package migrate
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// Consul chooses the ID of a new session, so a session cannot go back to it. A stand-in holds its locks instead. Nobody renews a
+// stand-in, so the locks become free exactly as if their holder had died. A session that Consul still has keeps its locks.
+
+const (
+	standInPrefix = "holdfast stand-in for "
+	// standInTTL is for a session without a TTL. Its holder learns of the loss from its next read.
+	standInTTL = 10 * time.Second
+)
+
+// Sessions returns Consul's sessions.
+func (f Fleet) Sessions(ctx context.Context) (all []api.Session, err error) {
+	_, err = f.c.get(ctx, "/v1/session/list", &all)
+	return all, err
+}
+
+// HoldLocks makes Consul's sessions and locks stand for the given ones, and restarts their TTLs. It destroys all other sessions.
+// No key's value changes, but a missing key is created empty. It may be repeated.
+func (f Fleet) HoldLocks(ctx context.Context, sessions []migrateproto.Session) error {
+	existing, err := f.Sessions(ctx)
+	if err != nil {
+		return err
+	}
+	self, err := f.c.agentSelf(ctx)
+	if err != nil {
+		return err
+	}
+	known := map[string]string{} // the ID in Consul, by the ID that it stands for
+	for i := range existing {
+		known[existing[i].ID] = existing[i].ID
+		if original, ok := strings.CutPrefix(existing[i].Name, standInPrefix); ok {
+			known[original] = cmp.Or(known[original], existing[i].ID)
+		}
+	}
+	ids := make([]string, len(sessions))
+	err = inParallel(ctx, len(sessions), func(ctx context.Context, i int) (err error) {
+		ids[i], err = f.revive(ctx, &sessions[i], known[sessions[i].ID], &self)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	holders, kept := map[string]string{}, map[string]bool{}
+	for i := range sessions {
+		kept[ids[i]] = true
+		for _, key := range sessions[i].Locks {
+			holders[string(key)] = ids[i]
+		}
+	}
+	if err := f.setHolders(ctx, holders); err != nil {
+		return err
+	}
+	ended := slices.DeleteFunc(existing, func(s api.Session) bool { return kept[s.ID] })
+	return inParallel(ctx, len(ended), func(ctx context.Context, i int) error {
+		_, err := f.c.do(ctx, request{method: http.MethodPut, path: "/v1/session/destroy/" + ended[i].ID}, nil)
+		return err
+	})
+}
+
+// revive renews the session with an ID, or creates a stand-in if that is gone and s has locks. It returns the ID in Consul.
+func (f Fleet) revive(ctx context.Context, s *migrateproto.Session, id string, server *agentSelf) (string, error) {
+	if id != "" {
+		_, err := f.c.do(ctx, request{method: http.MethodPut, path: "/v1/session/renew/" + id}, nil)
+		if !hasStatus(err, http.StatusNotFound) {
+			return id, err
+		}
+	}
+	if len(s.Locks) == 0 {
+		return "", nil
+	}
+	ttl, _ := time.ParseDuration(s.TTL)                                 // 0 if it has none
+	shortest, _ := time.ParseDuration(server.DebugConfig.SessionTTLMin) // likewise
+	standIn := struct {
+		Name, Node, TTL, LockDelay, Behavior string
+		Checks, NodeChecks                   []string
+	}{
+		Name: standInPrefix + s.ID, Node: server.Config.NodeName, TTL: max(cmp.Or(ttl, standInTTL), shortest).String(),
+		LockDelay: s.LockDelay.String(), Behavior: s.Behavior, Checks: []string{}, NodeChecks: []string{},
+	}
+	var created struct{ ID string }
+	err := f.c.send(ctx, http.MethodPut, "/v1/session/create", standIn, &created)
+	return created.ID, err
+}
+
+// setHolders gives each key of holders to its session, and releases all other locks.
+func (f Fleet) setHolders(ctx context.Context, holders map[string]string) error {
+	var wrong []*migrateproto.Key
+	listed := map[string]bool{}
+	err := f.c.Keys(ctx, func(k *migrateproto.Key) error {
+		holder, held := holders[string(k.Name)]
+		if held {
+			listed[string(k.Name)] = true
+		}
+		if k.Session != holder && k.Unsupported == "" {
+			wrong = append(wrong, k)
+		}
+		return nil
+	})
+	if err != nil {
+		return err
+	}
+	for name := range holders {
+		if !listed[name] {
+			wrong = append(wrong, &migrateproto.Key{Name: []byte(name)})
+		}
+	}
+	return inParallel(ctx, len(wrong), func(ctx context.Context, i int) error {
+		k := wrong[i]
+		if k.Session != "" {
+			if _, err := f.lock(ctx, k, "release", k.Session); err != nil { // it is false if the session has just expired
+				return err
+			}
+		}
+		holder := holders[string(k.Name)]
+		if holder == "" {
+			return nil
+		}
+		acquired, err := f.lock(ctx, k, "acquire", holder)
+		if e, ok := errors.AsType[*api.Error](err); err == nil && !acquired || ok && strings.Contains(e.Body, "invalid session") {
+			return transientError{fmt.Errorf("key %.80q cannot be locked in Consul yet, because of a lock delay", k.Name)}
+		}
+		return err
+	})
+}
+
+// lock acquires or releases a key, with its current value.
+func (f Fleet) lock(ctx context.Context, k *migrateproto.Key, verb, session string) (done bool, err error) {
+	query := url.Values{verb: {session}, "flags": {strconv.FormatUint(k.Flags, 10)}}
+	_, err = f.c.do(ctx, request{method: http.MethodPut, path: "/v1/kv/" + string(k.Name), query: query.Encode(), body: k.Value}, into(&done))
+	return done, err
+}

@@ -1,0 +1,112 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package move
+
+import (
+	"context"
+	"errors"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// SwitchBack makes Consul serve the fleet.
+func (m *Mover) SwitchBack(ctx context.Context) error {
+	if err := m.require(migrateproto.Preparing, migrateproto.Switching, migrateproto.Switched, migrateproto.Returning); err != nil {
+		return err
+	}
+	if m.move.Phase.ServedByConsul() {
+		return m.cancel(ctx)
+	}
+	if err := m.startBack(ctx); err != nil {
+		return err
+	}
+	start, served := time.Now(), m.move.Phase == migrateproto.Switched
+	if err := m.step(ctx, &migrateproto.Step{To: migrateproto.Returning}); err != nil {
+		return err
+	}
+	fence, err := m.lift(ctx)
+	if err != nil && served && fence.closed > 0 && fence.open == 0 { // nothing has changed, so the pause can end
+		return errors.Join(err, m.step(ctx, &migrateproto.Step{To: migrateproto.Switched}))
+	}
+	if err != nil {
+		return err
+	}
+	m.Copy.Progress("Consul accepts writes. Copying the changes and the locks")
+	// The locks are held before the copy, against clients that reach Consul directly, and again after it, when they are final.
+	for _, step := range []func(context.Context) error{m.holdLocks, m.copy.Equalize, m.holdLocks} {
+		if err := m.persist(ctx, step); err != nil {
+			return err
+		}
+	}
+	if err := m.step(ctx, &migrateproto.Step{To: migrateproto.Preparing}); err != nil {
+		return err
+	}
+	m.pause = time.Since(start)
+	return nil
+}
+
+// cancel ends a switch that has not opened Holdfast. The step comes first, so that no other process can open it any more.
+func (m *Mover) cancel(ctx context.Context) error {
+	if err := m.step(ctx, &migrateproto.Step{To: migrateproto.Preparing}); err != nil {
+		return err
+	}
+	_, err := m.lift(ctx)
+	return err
+}
+
+// startBack does what needs no pause.
+func (m *Mover) startBack(ctx context.Context) error {
+	if m.move.Phase == migrateproto.Switched {
+		if err := m.awaitFleet(ctx, func(ctx context.Context) error { return rest(ctx, fleetPoll) }); err != nil {
+			return err
+		}
+	}
+	o := m.Copy
+	o.Overwrite, o.Prune = true, true
+	m.copy = migrate.NewCopy(m.holdfast.Target, &m.holdfast.Info, m.consul.Target, &m.consul.Info, &o, m.unchanged)
+	if err := m.persist(ctx, m.copy.Plan); err != nil {
+		return err
+	}
+	return m.persist(ctx, func(ctx context.Context) error {
+		fence, err := m.fleet.Fence(ctx)
+		if err != nil {
+			return err
+		}
+		return m.copy.RaiseIndex(ctx, stateOf(fence).open == 0)
+	})
+}
+
+// unchanged returns an error if another process has taken a step. Consul cannot refuse the writes of an overtaken one.
+func (m *Mover) unchanged(ctx context.Context) error {
+	now, err := m.keeper.Move(ctx)
+	if err == nil && now.Revision != m.move.Revision {
+		return refusal("another process has continued the move", "Run holdfast migrate -status.")
+	}
+	return err
+}
+
+// lift lifts the fence, or returns an error.
+func (m *Mover) lift(ctx context.Context) (fenceState, error) {
+	m.Copy.Progress("Reloading the servers of Consul to lift the fence")
+	fence, err := m.fence(ctx, func(ctx context.Context) (migrate.Fence, error) {
+		if err := m.unchanged(ctx); err != nil {
+			return nil, err
+		}
+		return m.fleet.Lift(ctx)
+	})
+	if err == nil && fence.Any() {
+		err = refusal("a server of Consul is still fenced", removeFence+" Then run the command again.")
+	}
+	return stateOf(fence), err
+}
+
+// holdLocks gives Consul the locks and lock delays that Holdfast had at the last pass.
+func (m *Mover) holdLocks(ctx context.Context) error {
+	if err := m.unchanged(ctx); err != nil {
+		return err
+	}
+	return m.fleet.HoldLocks(ctx, withDelays(m.copy.Sessions(), m.copy.Delays(), m.copy.Has))
+}

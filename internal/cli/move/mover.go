@@ -1,0 +1,272 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package move
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+)
+
+const (
+	// patience is how long a step is repeated after transient errors. It exceeds an election and the longest lock delay.
+	patience   = 70 * time.Second
+	retryDelay = 250 * time.Millisecond
+	// fleetPatience is how long a switch waits for machines that lag. A node retries a refused service every 10 s.
+	fleetPatience = 30 * time.Second
+	fleetPoll     = time.Second
+)
+
+// A Cluster is a connected cluster with its description.
+type Cluster struct {
+	migrate.Target
+	Info migrate.Info
+}
+
+// Options configure a Mover.
+type Options struct {
+	// Copy configures the copy. Its Progress must be set.
+	Copy migrate.Options
+	// LeaveBehind names the machines that need not be ready.
+	LeaveBehind []string
+}
+
+// A Mover runs one command of a move. One goroutine uses it.
+type Mover struct {
+	Options
+	holdfast Cluster
+	consul   *Cluster // nil if the operator has named none
+	keeper   migrate.Keeper
+	fleet    migrate.Fleet
+
+	move  migrateproto.Move // as this process last saw it
+	copy  *migrate.Copy     // nil until the clusters are compared
+	pause time.Duration     // of this process's switch
+}
+
+func refusal(why, next string) error {
+	return &agentapi.Error{What: "the step was refused", Why: why, Next: next}
+}
+
+// New returns a Mover. consul may be nil for Status and Finalize.
+func New(ctx context.Context, holdfast Cluster, consul *Cluster, o *Options) (*Mover, error) {
+	m := &Mover{Options: *o, holdfast: holdfast, consul: consul, move: holdfast.Info.Move}
+	var isHoldfast, isConsul bool
+	m.keeper, isHoldfast = migrate.KeeperOf(holdfast.Target)
+	if level := holdfast.Info.Level; !isHoldfast || level < formatlevel.V17 {
+		return nil, refusal(fmt.Sprintf("the cluster has format level %d, and a move needs level %d", level, formatlevel.V17), "Upgrade all servers, and run holdfast operator level -raise.")
+	}
+	if consul == nil {
+		return m, nil
+	}
+	m.fleet, isConsul = migrate.FleetOf(consul.Target)
+	if !isConsul || m.fleet.CheckAddresses(ctx) != nil {
+		return nil, refusal("an address of Consul is not that of one of its servers", "Set -consul-addr or CONSUL_HTTP_ADDR to the servers of Consul.")
+	}
+	if m.move.Phase.Active() && m.move.Source != consul.Info.Name() {
+		return nil, refusal(fmt.Sprintf("the move is from %s, and the address is that of %s", m.move.Source, consul.Info.Name()), "Check -consul-addr.")
+	}
+	return m, nil
+}
+
+// Persist repeats a step while it fails with a transient error, as during an election.
+func Persist(ctx context.Context, progress func(string, ...any), step func(context.Context) error) error {
+	var failingSince time.Time
+	for said := ""; ; {
+		err := step(ctx)
+		if failingSince.IsZero() {
+			failingSince = time.Now()
+		}
+		if !migrate.IsTransient(err) || time.Since(failingSince) > patience {
+			return err
+		}
+		if err.Error() != said {
+			said = err.Error()
+			progress("Retrying: %v", err)
+		}
+		if !retry.Sleep(ctx, retryDelay) {
+			return ctx.Err()
+		}
+	}
+}
+
+func (m *Mover) persist(ctx context.Context, step func(context.Context) error) error {
+	return Persist(ctx, m.Copy.Progress, step)
+}
+
+// step changes the phase. The caller sets the fields of s other than Revision.
+func (m *Mover) step(ctx context.Context, s *migrateproto.Step) error {
+	from, sent := m.move.Phase, false
+	err := m.persist(ctx, func(ctx context.Context) error {
+		if sent { // the response may have been lost
+			now, err := m.keeper.Move(ctx)
+			if err != nil {
+				return err
+			}
+			if now.Phase == s.To {
+				m.move = now
+			}
+			if now.Phase == s.To && !s.To.LeadsTo(s.To) {
+				return nil
+			}
+		}
+		sent, s.Revision = true, m.move.Revision
+		next, err := m.keeper.Step(ctx, s)
+		if err == nil {
+			m.move = next
+		}
+		return err
+	})
+	if err == nil && from != s.To {
+		m.Copy.Progress("The phase is now %s", s.To)
+	}
+	return err
+}
+
+// fence repeats a call that returns the state of the fence.
+func (m *Mover) fence(ctx context.Context, call func(context.Context) (migrate.Fence, error)) (fence migrate.Fence, err error) {
+	err = m.persist(ctx, func(ctx context.Context) (err error) {
+		fence, err = call(ctx)
+		return err
+	})
+	return fence, err
+}
+
+// survey reads the machines from both clusters.
+func (m *Mover) survey(ctx context.Context) (*survey, error) {
+	agents, err := m.fleet.Agents(ctx)
+	if err != nil {
+		return nil, err
+	}
+	sessions, err := m.fleet.Sessions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	tables, err := m.holdfast.Tables(ctx)
+	return &survey{consul: agents, holdfast: tables.Agents, sessions: sessions}, err
+}
+
+// awaitFleet returns an error unless all machines are ready for the next switch, or become so soon. It calls between between two
+// surveys.
+func (m *Mover) awaitFleet(ctx context.Context, between func(context.Context) error) error {
+	var remaining []Machine
+	for start := time.Now(); ; {
+		var s *survey
+		err := m.persist(ctx, func(ctx context.Context) (err error) {
+			s, err = m.survey(ctx)
+			return err
+		})
+		if err != nil {
+			return err
+		}
+		now := s.remaining(m.move.Phase, m.LeaveBehind)
+		lasting := now
+		if remaining != nil {
+			lasting = persisting(remaining, now)
+		} else if len(now) > 0 && mayPass(now) {
+			m.Copy.Progress("Waiting for machine %s: %s", now[0].Node, now[0].Reason)
+		}
+		if len(lasting) == 0 {
+			return nil
+		}
+		if !mayPass(lasting) || time.Since(start) > fleetPatience {
+			why := fmt.Sprintf("%d machines are not ready, such as %s: %s", len(lasting), lasting[0].Node, lasting[0].Reason)
+			return refusal(why, "Correct that, or name them in -leave-behind.")
+		}
+		remaining = now
+		if err := between(ctx); err != nil {
+			return err
+		}
+	}
+}
+
+func rest(ctx context.Context, d time.Duration) error {
+	retry.Sleep(ctx, d)
+	return ctx.Err()
+}
+
+// Status reads where the move stands. It fails only if Holdfast cannot be read.
+func (m *Mover) Status(ctx context.Context) (*Status, error) {
+	move, err := m.keeper.Move(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s := &Status{Phase: move.Phase, Remaining: []Machine{}, PauseSeconds: seconds(m.pause)}
+	switch {
+	case move.Phase.ServedByConsul():
+		s.ExpectedPauseSeconds = seconds(move.Pause)
+	case m.pause == 0:
+		s.PauseSeconds = seconds(move.Pause)
+	}
+	if m.copy != nil {
+		s.Report = m.copy.Report()
+	}
+	var fence fenceState
+	if move.Phase != migrateproto.Finalized {
+		fence, err = m.describeConsul(ctx, s)
+	}
+	if err != nil {
+		s.Unknown = err.Error()
+	}
+	a := advise(move.Phase, err == nil && len(s.Remaining) == 0, fence)
+	s.Before, s.Next, s.Revert = a.before, a.next, a.revert
+	return s, nil
+}
+
+// describeConsul adds the machines and the fence to a status.
+func (m *Mover) describeConsul(ctx context.Context, s *Status) (fenceState, error) {
+	if m.consul == nil {
+		return fenceState{}, errors.New("no server of Consul responds at -consul-addr or CONSUL_HTTP_ADDR")
+	}
+	fence, err := m.fleet.Fence(ctx)
+	if err != nil {
+		return fenceState{}, err
+	}
+	found, err := m.survey(ctx)
+	if err != nil {
+		return stateOf(fence), err
+	}
+	s.Fenced, s.Machines, s.Remaining = fence.Complete(), found.machines(), found.remaining(s.Phase, m.LeaveBehind)
+	agents := alive(found.consul)
+	s.Prepared = s.Machines
+	for _, machine := range found.remaining(s.Phase, nil) {
+		if agent := agents[strings.ToLower(machine.Node)]; agent != nil && !agent.Server {
+			s.Prepared--
+		}
+	}
+	return stateOf(fence), nil
+}
+
+func seconds(d time.Duration) float64 { return d.Round(time.Millisecond).Seconds() }
+
+// Finalize ends the move, so that client nodes stop using Consul's agents.
+func (m *Mover) Finalize(ctx context.Context) error {
+	if m.move.Phase == migrateproto.Finalized {
+		return nil
+	}
+	if err := m.require(migrateproto.Switched); err != nil {
+		return err
+	}
+	return m.step(ctx, &migrateproto.Step{To: migrateproto.Finalized})
+}
+
+// require returns an error unless the move is in one of the phases.
+func (m *Mover) require(phases ...migrateproto.Phase) error {
+	switch {
+	case slices.Contains(phases, m.move.Phase):
+		return nil
+	case m.move.Phase == migrateproto.NoMove:
+		return refusal("no move has started", "Run "+prepareCommand+".")
+	}
+	return refusal(fmt.Sprintf("the move is in the phase %q", m.move.Phase), "Run holdfast migrate -status for its next step.")
+}

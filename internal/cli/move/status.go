@@ -1,0 +1,109 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package move
+
+import (
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// Status says where a move stands.
+type Status struct {
+	Phase migrateproto.Phase `json:"phase"`
+	// Unknown is why Consul could not be read. The fields about machines and the fence are then empty.
+	Unknown string `json:"unknown,omitempty"`
+	// Machines counts Consul's live client agents, and Prepared those that are ready for the next switch.
+	Machines  int       `json:"machines"`
+	Prepared  int       `json:"prepared"`
+	Remaining []Machine `json:"remaining"`
+	// Fenced means that every server of Consul refuses writes.
+	Fenced bool `json:"fenced"`
+	// ExpectedPauseSeconds is as of the last copy. PauseSeconds is how long the switch took.
+	ExpectedPauseSeconds float64 `json:"expected_pause_seconds,omitempty"`
+	PauseSeconds         float64 `json:"pause_seconds,omitempty"`
+	// Next continues the move, and Revert goes back.
+	Next   string `json:"next"`
+	Before string `json:"before,omitempty"` // what must be done before Next
+	Revert string `json:"revert,omitempty"`
+	// Report is nil unless the command has compared the clusters.
+	Report *migrate.Report `json:"report,omitempty"`
+}
+
+// The commands that a Status names.
+const (
+	prepareCommand  = "holdfast migrate -prepare"
+	switchCommand   = "holdfast migrate -switch"
+	backCommand     = "holdfast migrate -switch -reverse"
+	finalizeCommand = "holdfast migrate -finalize"
+	abortCommand    = "holdfast migrate -abort"
+)
+
+// The steps that only the operator can take.
+const (
+	addFence    = "Add " + migrate.FenceConfig + " to the configuration of each server of Consul, without a reload."
+	removeFence = "Remove the fence from the configuration of each server of Consul, without a reload."
+	startServer = "Start the servers of Consul that do not respond, or remove them from their cluster."
+)
+
+// fenceState summarizes a migrate.Fence.
+type fenceState struct {
+	// closed and open count the servers that refuse and accept writes, and unknown the others.
+	closed, open, unknown int
+}
+
+func stateOf(fence migrate.Fence) (f fenceState) {
+	for i := range fence {
+		switch {
+		case fence[i].Err != nil:
+			f.unknown++
+		case fence[i].Fenced:
+			f.closed++
+		default:
+			f.open++
+		}
+	}
+	return f
+}
+
+// advice is the part of a Status that says what to do.
+type advice struct{ before, next, revert string }
+
+// advise returns the next step. ready reports whether no machine remains.
+func advise(phase migrateproto.Phase, ready bool, fence fenceState) advice {
+	beforeSwitch := ""
+	switch {
+	case fence.unknown > 0:
+		beforeSwitch = startServer + " " + addFence
+	case fence.open > 0 || fence.closed == 0:
+		beforeSwitch = addFence
+	}
+	switch phase {
+	case migrateproto.NoMove:
+		return advice{next: prepareCommand}
+	case migrateproto.Preparing:
+		switch {
+		case fence.closed > 0 && (!ready || fence.open > 0):
+			return advice{before: removeFence, next: backCommand}
+		case fence.closed > 0:
+			return advice{beforeSwitch, switchCommand, backCommand}
+		case !ready:
+			return advice{"Prepare the machines that remain.", prepareCommand, abortCommand}
+		}
+		return advice{beforeSwitch, switchCommand, abortCommand}
+	case migrateproto.Switching:
+		if !ready && fence.closed == 0 {
+			return advice{before: removeFence, next: backCommand}
+		}
+		return advice{beforeSwitch, switchCommand, backCommand}
+	case migrateproto.Switched:
+		if fence.open > 0 {
+			return advice{"Fence Consul again and reload its servers: a client that reaches it directly can acquire a lock a second time.", finalizeCommand, backCommand}
+		}
+		return advice{"Verify your applications. There is no way back afterwards.", finalizeCommand, backCommand}
+	case migrateproto.Returning:
+		return advice{removeFence, backCommand, switchCommand}
+	default:
+		return advice{before: "Retire Consul: stop each agent, and then the servers. Keep the fence until they have stopped."}
+	}
+}
