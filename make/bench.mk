@@ -58,6 +58,11 @@ bench-keys: build deps deps-containers terraform ## as root: how long terraform 
 bench-pool: build terraform ## CPU time of an empty plan, and rounds of a restart, with a pool of 100 local client nodes (BENCH_ARGS="-clients 12 -batch 4")
 	@TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(GO) test ./test/terraform -run '^$$' -bench '$(call suite,bench-pool,./test/terraform)' -benchtime 1x -timeout 30m $(BENCH_ARGS)
 
+.PHONY: bench-move
+bench-move: build ## as root, with Consul 1.21 on PATH: the pause of a switch from Consul, for 100,000 keys with 10 and 100 machines (BENCH_ARGS="-keys 1000 -machines 5 -real 5")
+	@scripts/deps.sh redirect
+	@HOLDFAST_TEST_MOVE=1 $(GO) test ./test/move -run '^$$' -bench '$(call suite,bench-move,./test/move)' -benchtime 1x -timeout 60m $(BENCH_ARGS)
+
 .PHONY: bench-conversion
 bench-conversion: build deps ## errors and latency of a plain HTTP client while logs are converted from wal to boltdb and back (BENCH_ARGS=…)
 	@$(GO) run ./test/conversion -holdfast $(BIN)/holdfast $(BENCH_ARGS)

@@ -264,6 +264,13 @@ testundo: build terraform $(BIN)/testreport ## undo random mistakes, and deletio
 	@$(call on_path,FIND_VAULT) \
 	  HOLDFAST_TEST_UNDO=1 HOLDFAST_SWEEP=$(or $(SAMPLED),all) TF_ACC_TERRAFORM_PATH=$(TERRAFORM) $(TEST) -count=1 -timeout 30m ./test/undo | $(REPORT)
 
+.PHONY: testmove
+testmove: build $(BIN)/testreport ## as root, with Consul 1.21 on PATH: move a fleet with Vault, Nomad and Patroni there and back, and interrupt each phase (MOVE_ARGS="-run Interrupted -artifacts")
+	@scripts/deps.sh patroni
+	@scripts/deps.sh redirect
+	@$(call on_path,FIND_NOMAD FIND_VAULT) \
+	  HOLDFAST_TEST_MOVE=1 $(TEST) -count=1 -timeout 50m ./test/move $(MOVE_ARGS) | $(REPORT)
+
 .PHONY: testvault
 testvault: ## test Vault's Consul storage backend with a token; the first build takes several minutes
 	cd test/clients && HOLDFAST_TEST_VAULT=1 $(GO) test -count=1 -timeout 15m -run '$(call suite,testvault,./test/clients)' .

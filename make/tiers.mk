@@ -19,7 +19,7 @@ suite-plain         := testsearches testedits fuzz race-quick race-long unit-mod
 suite-simulator     := testsim testclusters soak
 suite-processes     := testacc-main testacc-long testkilled-local teststartup testoutage testbaddisk-processes fault
 suite-machines      := testrun-gce testgce testkilled-gce testedits-terraform
-suite-programs      := testconsul testoperations testdocs testundo testrefactor monitoring
+suite-programs      := testconsul testoperations testdocs testundo testmove testrefactor monitoring
 suite-release-files := testupgrade testimage
 
 NIGHTLY_TARGETS = $(foreach name,$(or $(SUITES),$(NIGHTLY_SUITES)),$(if $(filter $(name),$(NIGHTLY_SUITES)),$($(name)),$(name)))
@@ -42,7 +42,7 @@ endif
 # bench and clients are separate modules.
 TEST_DIRS  := $(filter-out ./test/bench/ ./test/clients/ ./test/internal/,$(wildcard ./test/*/ ./test/internal/*/))
 SHORT_DIRS := ./test/cluster/ $(SIM)/ ./test/docs/ ./test/figures/ ./test/operations/ ./test/sample/ ./test/security/ \
-  $(patsubst %,./test/internal/%/,baddisk judge mutations schedule simdisk workload)
+  $(patsubst %,./test/internal/%/,baddisk judge mutations page schedule simdisk workload)
 TEST_TOOLS := $(addsuffix ...,$(filter-out $(SHORT_DIRS),$(TEST_DIRS)))
 FULL_ONLY  := $(TEST_TOOLS) $(GCE) ./internal/cluster/platform/sshhost ./internal/cluster/platform/local ./hostagent/agent
 

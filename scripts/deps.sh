@@ -6,6 +6,7 @@
 #   browser     only Chromium (330 MB), for the console tests, which are skipped without it
 #   tests       software that only tests need: OpenSSH's server, systemd's tools, rpm, GnuPG and Patroni
 #   patroni     Patroni and PostgreSQL
+#   redirect    nft and nsenter, for the machines that move from Consul
 #   race        the C compiler that the race detector needs
 #   vm          only the tools that build and run test VMs (90 MB)
 #   containers  systemd-nspawn, nft and mmdebstrap, for the machines of the emulated cloud; starts no service
@@ -40,6 +41,10 @@ elif [ "${1:-}" = patroni ]; then
   need patroni patroni
   [ -e /usr/lib/python3/dist-packages/consul ] || missing+=(python3-consul)
   compgen -G '/usr/lib/postgresql/*/bin/pg_ctl' >/dev/null || missing+=(postgresql)
+elif [ "${1:-}" = redirect ]; then
+  need nft nftables
+  need nsenter util-linux
+  need ip iproute2
 elif [ "${1:-}" = containers ]; then
   need systemd-nspawn systemd-container
   need nsenter util-linux

@@ -1,0 +1,129 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+//go:build linux
+
+package move
+
+import (
+	"context"
+	"net/http"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// TestMove follows the guide there, back, and there again. On the way there, no application may notice anything. On the way
+// back, locks lose their holders, but no acknowledged write is lost. There are never two holders.
+func TestMove(t *testing.T) {
+	require(t, "nomad", "patroni", "vault")
+	f := newFleet(t, 5)
+	a := f.startApplications()
+	consul, holdfast := f.consuls[0], f.holdfasts[0]
+	a.verify(consul)
+	holders := a.holders(consul)
+	f.journal.tolerate("starting the applications")
+
+	g := f.openGuide()
+	g.startServers()
+	g.prepare()
+	for i, m := range f.clients {
+		g.expectRemaining(f.clients[i:]...)
+		g.prepareMachine(m)
+	}
+	g.expectRemaining()
+	f.journal.expectNone("preparing the machines")
+
+	g.returnMachine(f.clients[2])
+	g.expectRemaining(f.clients[2])
+	a.verify(consul)
+	g.redirect(f.clients[2])
+	g.expectRemaining()
+	f.journal.expectNone("returning one machine")
+
+	exclusion := f.startExclusion()
+	exclusion.awaitArrival()
+	there := func(stage string) {
+		t.Helper()
+		exclusion.headFor(migrateproto.Holdfast)
+		g.switchOver()
+		exclusion.awaitArrival()
+		a.verify(holdfast)
+		a.outlastSessions(holdfast)
+		a.verify(holdfast)
+		a.expectHolders(holdfast, holders)
+		f.journal.expectNone(stage)
+	}
+	there("the switch")
+
+	f.clients[0].register("billing", 0)
+	a.services["billing"] = f.clients[:1]
+	f.clients[1].local(appToken).must(http.MethodPut, "/v1/agent/service/deregister/legacy", "")
+	a.services["legacy"] = nil
+	a.nomad.deploy("refunds")
+	a.services["refunds"] = []*machine{a.nomad.machine}
+	a.verify(holdfast)
+	f.journal.expectNone("changing services on Holdfast")
+
+	held := len(a.lock.holders())
+	exclusion.headFor(migrateproto.Consul)
+	g.switchBack()
+	exclusion.awaitArrival()
+	a.writers.verify(f.direct(consul))
+	a.awaitLocks(consul)
+	a.lock.awaitHolders(held + 1)
+	a.verify(consul)
+	a.outlastSessions(consul)
+	a.verify(consul)
+	g.expectRemaining()
+	holders = a.holders(consul)
+	f.journal.tolerate("the way back")
+
+	there("the second switch")
+
+	g.finalize()
+	g.stopConsul()
+	a.outlastSessions(holdfast)
+	a.verify(holdfast)
+	a.expectHolders(holdfast, holders)
+	f.journal.expectNone("finalizing, and stopping Consul")
+
+	// A node has no API while it restarts.
+	for _, m := range f.clients {
+		g.takeOverPorts(m)
+	}
+	a.verify(holdfast)
+	f.journal.tolerate("restarting the nodes")
+	g.expectAllFollowed()
+}
+
+// A client with a TTL of two seconds renews its session every second, which is less than any pause.
+func TestRefusesToOutlastSession(t *testing.T) {
+	require(t)
+	f := newFleet(t, 1)
+	f.startAgents()
+	g := f.openGuide()
+	g.prepareAll()
+	writers := f.startWriters()
+	consul := f.direct(f.consuls[0])
+	created := consul.must(http.MethodPut, "/v1/session/create", `{"Name": "impatient", "Node": "client1", "TTL": "2s", "LockDelay": "1s"}`)
+	session := decode[struct{ ID string }](t, created).ID
+	f.repeat("the session", 200*time.Millisecond, func(ctx context.Context) error {
+		_, err := consul.call(ctx, http.MethodPut, "/v1/session/renew/"+session, "")
+		return err
+	})
+	g.placeFence()
+	before := g.move()
+
+	_, err := f.operator.try(g.switchCommand())
+	if err == nil || !strings.Contains(err.Error(), session) {
+		t.Errorf("the switch ended with %v, want a refusal that names the session", err)
+	}
+	if after := g.move(); after.Revision != before.Revision || g.status().Fenced {
+		t.Errorf("the refusal has fenced Consul, or changed the move from %+v to %+v", before, after)
+	}
+	writers.verify(consul)
+	f.journal.expectNone("the refusal")
+}
