@@ -193,6 +193,7 @@ func TestRights(t *testing.T) {
 		{"GET /v1/operator/migration", "", "m", ""}, {"PUT /v1/operator/migration", "{}", "m", ""}, {"GET /v1/operator/migration/keys", "", "m", ""},
 		{"GET /v1/operator/migration/tables", "", "m", ""}, {"GET /v1/operator/migration/checksum", "", "m", ""}, {"PUT /v1/operator/migration/check", "[]", "m", ""},
 		{"PUT /v1/operator/migration/changes", "{}", "m", ""}, {"PUT /v1/operator/migration/complete", "{}", "m", ""},
+		{"GET /v1/operator/migration/move", "", "m", ""}, {"PUT /v1/operator/migration/move", "{}", "m", ""},
 		{"GET /v1/snapshot", "", "m", ""}, {"PUT /v1/snapshot", "x", "m", ""}, {"POST /v1/snapshot?dry-run", "x", "m", ""},
 
 		{"PUT /v1/session/create", session, "wm", ""}, {"PUT /v1/session/destroy/$SESSION", "", "wm", ""}, {"PUT /v1/session/renew/$SESSION", "", "wm", ""},

@@ -11,11 +11,14 @@ import (
 	"testing"
 )
 
+// migrationRules has the procedures with an outage. Package move runs the guide's other commands.
+const migrationRules = "docs/reference/migration.md"
+
 var (
 	planMigration  = toRun(guide("migrate-from-consul"), "migrate -dry-run")
-	migrate        = toRun(guide("migrate-from-consul"), "-follow")
-	importSnapshot = toRun(guide("migrate-from-consul"), "holdfast import")
-	migrateBack    = toRun(guide("migrate-from-consul"), "migrate -reverse")
+	migrate        = toRun(migrationRules, "-follow")
+	importSnapshot = toRun(migrationRules, "holdfast import")
+	migrateBack    = toRun(migrationRules, "migrate -reverse")
 )
 
 const consulToken = "7b0e5c1a-52d4-4c0b-9f3e-6a1d2c8e4f70"

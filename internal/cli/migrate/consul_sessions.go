@@ -28,6 +28,9 @@ const (
 	standInTTL = 10 * time.Second
 )
 
+// IsStandIn reports whether a session is a stand-in, which has no client.
+func IsStandIn(s *api.Session) bool { return strings.HasPrefix(s.Name, standInPrefix) }
+
 // Sessions returns Consul's sessions.
 func (f Fleet) Sessions(ctx context.Context) (all []api.Session, err error) {
 	_, err = f.c.get(ctx, "/v1/session/list", &all)

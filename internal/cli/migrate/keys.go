@@ -55,7 +55,7 @@ func (r *runner) loadKeys(ctx context.Context) error {
 // their indexes do not show that a client has written them.
 func (r *runner) originOf(k *migrateproto.Key) provenance {
 	origin := r.history.ofKey(k)
-	if r.moving && origin == newer && k.LockIndex > 0 {
+	if r.moving && origin == newer && (k.LockIndex > 0 || k.Session != "") {
 		return received
 	}
 	return origin

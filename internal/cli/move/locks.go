@@ -11,6 +11,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
@@ -97,7 +98,7 @@ func outlasted(sessions []migrateproto.Session, pause time.Duration) *migratepro
 	limit := 2 * pause
 	for i := range sessions {
 		ttl, _ := time.ParseDuration(sessions[i].TTL) // 0 if it has none
-		if ttl > 0 && ttl < limit {
+		if ttl > 0 && ttl < limit && !migrate.IsStandIn(&sessions[i].Session) {
 			shortest, limit = &sessions[i], ttl
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
@@ -54,7 +55,9 @@ func (s *survey) remaining(phase migrateproto.Phase, leftBehind []string) []Mach
 	agents, nodes := alive(s.consul), alive(s.holdfast)
 	hasSession := map[string]bool{}
 	for i := range s.sessions {
-		hasSession[strings.ToLower(s.sessions[i].Node)] = true
+		if session := &s.sessions[i]; !migrate.IsStandIn(session) {
+			hasSession[strings.ToLower(session.Node)] = true
+		}
 	}
 	left := map[string]bool{}
 	for _, name := range leftBehind {

@@ -180,7 +180,7 @@ func (m *Mover) awaitFleet(ctx context.Context, between func(context.Context) er
 			return nil
 		}
 		if !mayPass(lasting) || time.Since(start) > fleetPatience {
-			why := fmt.Sprintf("%d machines are not ready, such as %s: %s", len(lasting), lasting[0].Node, lasting[0].Reason)
+			why := fmt.Sprintf("machines are not ready (%d), such as %s: %s", len(lasting), lasting[0].Node, lasting[0].Reason)
 			return refusal(why, "Correct that, or name them in -leave-behind.")
 		}
 		remaining = now

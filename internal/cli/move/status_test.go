@@ -1,0 +1,44 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package move
+
+import (
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// In every state, the advice names commands that the phase accepts, and never leaves writes waiting for a slow step.
+func TestAdvice(t *testing.T) {
+	t.Parallel()
+	accepted := map[migrateproto.Phase][]string{
+		migrateproto.NoMove:    {prepareCommand},
+		migrateproto.Preparing: {prepareCommand, switchCommand, backCommand, abortCommand},
+		migrateproto.Switching: {switchCommand, backCommand},
+		migrateproto.Switched:  {finalizeCommand, backCommand},
+		migrateproto.Returning: {switchCommand, backCommand},
+		migrateproto.Finalized: {""},
+	}
+	for phase, commands := range accepted {
+		for bits := range 16 {
+			ready, fence := bits&1 == 1, fenceState{closed: bits >> 1 & 1, open: bits >> 2 & 1, unknown: bits >> 3 & 1}
+			a := advise(phase, ready, fence)
+			for rule, broken := range map[string]bool{
+				"the phase accepts the next command":      !slices.Contains(commands, a.next),
+				"the phase accepts the way back":          a.revert != "" && !slices.Contains(commands, a.revert),
+				"a fence ends in a switch or is lifted":   phase == migrateproto.Preparing && fence.closed > 0 && (a.next == prepareCommand || a.revert == abortCommand),
+				"a switch needs the fence":                a.next == switchCommand && fence.open > 0 && !strings.Contains(a.before, addFence),
+				"a switch needs every server":             a.next == switchCommand && fence.unknown > 0 && !strings.Contains(a.before, startServer),
+				"a switch starts only with a ready fleet": a.next == switchCommand && phase == migrateproto.Preparing && !ready,
+				"the way back needs no fence":             a.next == backCommand && a.before != removeFence,
+			} {
+				if broken {
+					t.Errorf("phase %q, ready %t, %+v: %+v breaks the rule that %s", phase, ready, fence, a, rule)
+				}
+			}
+		}
+	}
+}
