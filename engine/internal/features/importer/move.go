@@ -103,7 +103,7 @@ func afterStep(move migrateproto.Move, closed bool, step *migrateproto.Step, now
 	case step.Revision != move.Revision:
 		return move, errSuperseded
 	case !move.Phase.LeadsTo(step.To):
-		return move, errMoving(move.Phase)
+		return move, fmt.Errorf("%w: the phase %q does not lead to %.20q", contract.ErrRefused, move.Phase, step.To)
 	case closed != move.Phase.ServedByConsul():
 		return move, fmt.Errorf("%w: a move starts in a cluster that a migration has closed", contract.ErrRefused)
 	case len(step.Source) > maxSource || step.Hold < 0 || step.Hold > migrateproto.MoveWait || step.Pause < 0:
