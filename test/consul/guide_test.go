@@ -23,11 +23,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-const guidePath = "../../docs/guides/migrate-from-consul.md"
+const (
+	guidePath     = "../../docs/guides/migrate-from-consul.md"
+	referencePath = "../../docs/reference/migration.md"
+)
 
 var consoleBlockRE = regexp.MustCompile("(?s)```console\n(.*?)```")
 
-// A guide runs the commands of the migration guide as they are written. Only addresses and directories are replaced.
+// A guide runs the commands of the migration guide and its reference as they are written. Only addresses and directories are replaced.
 type guide struct {
 	t       *testing.T
 	dir     string           // the operator's working directory, which has the certificates
@@ -39,9 +42,13 @@ type guide struct {
 
 func readGuide(t *testing.T) *guide {
 	t.Helper()
-	text, err := os.ReadFile(guidePath)
-	if err != nil {
-		t.Fatal(err)
+	var text []byte
+	for _, path := range []string{guidePath, referencePath} {
+		page, err := os.ReadFile(path)
+		if err != nil {
+			t.Fatal(err)
+		}
+		text = append(text, page...)
 	}
 	g := &guide{t: t, dir: t.TempDir(), network: fmt.Sprintf("127.45.%d.", 1+rand.IntN(250)), blocks: map[int][]string{}}
 	for i, block := range consoleBlockRE.FindAllStringSubmatch(string(text), -1) {
@@ -237,7 +244,7 @@ func (m *machine) awaitHealthy(t *testing.T, token, service string, want int) {
 	}, &last)
 }
 
-// TestMigrationGuide follows the migration guide there and back, with three servers and two client nodes, TLS and
+// TestMigrationGuide migrates with an outage, there and back, with three servers and two client nodes, TLS and
 // default deny. Every token that the applications use has a templated policy.
 func TestMigrationGuide(t *testing.T) {
 	t.Parallel()
@@ -309,11 +316,14 @@ func TestMigrationGuide(t *testing.T) {
 	follow, keyboard := g.start(nil, g.block("-follow")[0])
 	wait.Within(t, patience, "the migration follows changes", func() bool { return strings.Contains(follow.Output(), "press Enter") })
 	clients[1].must(t, http.MethodPut, "/v1/kv/web/state", web.SecretID, "during the copy")
+	for _, m := range old {
+		m.fence(t, m.dir+"/etc/consul.d")
+	}
 	fmt.Fprintln(keyboard)
 	expectText(t, g.await(follow), "The migration is complete")
 	for _, m := range clients {
 		g.configureHoldfast(m)
-		g.run(m, g.block("consul leave")...)
+		g.run(m, "consul leave")
 		g.await(m.process)
 		g.serve(m, g.block("-server=false"))
 	}
@@ -322,10 +332,17 @@ func TestMigrationGuide(t *testing.T) {
 
 	addLogin(clients[0], "after", "api")
 	later := clients[0].create(t, http.MethodPut, "/v1/acl/token", `{"ExpirationTTL": "8760h", `+template("service", "api")+"}")
-	t.Log(g.run(nil, g.block("-reverse")...))
+	for _, m := range old {
+		removeFence(t, m.dir+"/etc/consul.d")
+	}
+	seen := clients[0].indexOf(t, "/v1/kv/web/state")
+	t.Log(g.run(nil, g.block("-reverse -overwrite")...))
+	if index := consul.indexOf(t, "/v1/kv/web/state"); index <= seen {
+		t.Errorf("the index went from %d to %d", seen, index)
+	}
 	for _, m := range clients {
 		m.stop(syscall.SIGTERM)
-		g.serve(m, g.block("consul agent"))
+		g.serve(m, []string{"consul agent -config-dir /etc/consul.d"})
 	}
 	for _, m := range servers {
 		m.stop(syscall.SIGTERM)
@@ -334,6 +351,10 @@ func TestMigrationGuide(t *testing.T) {
 	clients[1].must(t, http.MethodPut, "/v1/agent/service/register", later.SecretID, `{"Name": "api"}`)
 
 	g.block("holdfast import") // an alternative, which TestImportSnapshot covers
+	// The move without an outage needs root, so test/move covers it.
+	for _, step := range []string{"-prepare", "holdfast redirect", "-status", "-switch\n", "-switch -reverse", "-finalize"} {
+		g.block(step)
+	}
 	if len(g.blocks) > 0 {
 		t.Errorf("the test does not run these blocks of the guide: %q", slices.Collect(maps.Values(g.blocks)))
 	}

@@ -280,7 +280,7 @@ func roundTrip(t *testing.T, rng *rand.Rand) {
 	}
 	migrate := func(flags ...string) (r migrationReport) {
 		t.Helper()
-		text := mustRun(t, dir, "holdfast", append([]string{"migrate", "-consul-addr", consul.http, "-http-addr", holdfast.http, "-skip-unsupported", "-allow-wider-access", "-json"}, flags...)...)
+		text := mustRun(t, dir, "holdfast", append([]string{"migrate", "-consul-addr", consul.http, "-http-addr", holdfast.http, "-skip-unsupported", "-allow-wider-access", "-allow-unfenced", "-allow-held-locks", "-json"}, flags...)...)
 		if err := json.Unmarshal([]byte(text), &r); err != nil {
 			t.Fatal(err)
 		}

@@ -17,7 +17,7 @@ func TestMigrateRefusals(t *testing.T) {
 	holdfast, dir := startHoldfast(t, aclConfig), t.TempDir()
 	consul.must(t, http.MethodPut, "/v1/kv/secret/s", rootToken, "v")
 	migrate := func(flags ...string) []string {
-		return append([]string{"migrate", "-consul-addr", consul.http, "-http-addr", holdfast.http}, flags...)
+		return append([]string{"migrate", "-consul-addr", consul.http, "-http-addr", holdfast.http, "-allow-unfenced"}, flags...)
 	}
 	refused := func(args []string, parts ...string) {
 		t.Helper()

@@ -322,7 +322,7 @@ func TestMigrate(t *testing.T) {
 
 	stopWriting, cutover := app.write(t, consul, keys), filepath.Join(dir, "cutover")
 	follow := func(until string) *process {
-		p := background(t, command(program(t, "holdfast"), migrate("-skip-unsupported", "-cutover-file", cutover)...))
+		p := background(t, command(program(t, "holdfast"), migrate("-skip-unsupported", "-allow-unfenced", "-allow-held-locks", "-cutover-file", cutover)...))
 		wait.Within(t, 5*patience, until, func() bool {
 			select {
 			case <-p.Done():

@@ -126,7 +126,7 @@ func TestProviderAfterMigration(t *testing.T) {
 	w, consul, holdfast := newWorkspace(t), startConsul(t, agentACLConfig), startHoldfast(t, agentACLConfig)
 	w.run(t, consul, "apply -auto-approve")
 	w.run(t, consul, "plan -detailed-exitcode")
-	mustRun(t, w.dir, "holdfast", "migrate", "-consul-addr", consul.http, "-http-addr", holdfast.http, "-secrets", "readable")
+	mustRun(t, w.dir, "holdfast", "migrate", "-consul-addr", consul.http, "-http-addr", holdfast.http, "-secrets", "readable", "-allow-unfenced")
 	// A migration leaves the services of an agent to the applications that registered them.
 	holdfast.must(t, http.MethodPut, "/v1/agent/service/register", rootToken, `{"Name": "local", "Address": "192.0.2.9", "Port": 80, "Tags": ["v1"]}`)
 	w.run(t, holdfast, "plan -detailed-exitcode")
