@@ -128,7 +128,7 @@ func (f *fleet) startResolvers(service string, instances ...*machine) {
 	f.t.Helper()
 	f.awaitAnswer(service, instances...)
 	for _, m := range f.clients {
-		f.repeat("DNS on "+m.name, 200*time.Millisecond, func(ctx context.Context) error { return m.checkAnswer(ctx, service, instances) })
+		f.repeat("resolving "+service+" on "+m.name, 200*time.Millisecond, func(ctx context.Context) error { return m.checkAnswer(ctx, service, instances) })
 	}
 }
 

@@ -66,7 +66,7 @@ func newFleet(t testing.TB, clients int) *fleet {
 	t.Cleanup(network.Close)
 	f := &fleet{t: t, network: network, ca: testca.New(t, "Consul Agent CA"), journal: &journal{t: t}}
 	logs, hosts := t.ArtifactDir(), network.Hosts
-	t.Cleanup(func() { reportErrors(t, logs) })
+	t.Cleanup(func() { f.reportErrors(logs) })
 	add := func(role string, n int) (all []*machine) {
 		for i, host := range hosts[:n] {
 			all = append(all, newMachine(t, host, fmt.Sprint(role, i+1), logs, path))
@@ -92,10 +92,12 @@ func newFleet(t testing.TB, clients int) *fleet {
 }
 
 // reportErrors shows the last errors of each log after a failure. With -artifacts, go test keeps the whole logs.
-func reportErrors(t testing.TB, dir string) {
+func (f *fleet) reportErrors(dir string) {
+	t := f.t
 	if !t.Failed() {
 		return
 	}
+	t.Log("In the last stage:", f.journal.take())
 	logs, _ := filepath.Glob(filepath.Join(dir, "*.log")) // the pattern is valid
 	for _, name := range logs {
 		text, _ := os.ReadFile(name) // an unreadable log has no lines

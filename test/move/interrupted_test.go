@@ -30,7 +30,7 @@ type moment struct {
 
 var (
 	whileStarting  = moment{"Closed Holdfast", migrateproto.NoMove}
-	whilePreparing = moment{"Resuming the migration", migrateproto.Preparing}
+	whilePreparing = moment{"Comparing", migrateproto.Preparing}
 	beforeFence    = moment{"The phase is now switching", migrateproto.Switching}
 	afterFence     = moment{"Consul is fenced", migrateproto.Switching}
 	afterOpening   = moment{"The phase is now switched", migrateproto.Switched}

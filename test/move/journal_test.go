@@ -20,16 +20,21 @@ type journal struct {
 	t  testing.TB
 	mu struct {
 		sync.Mutex
-		entries []string
+		entries []disruption
 	}
+}
+
+type disruption struct {
+	at, source string
+	err        error
 }
 
 func now() string { return time.Now().Format("15:04:05.000") }
 
-func (j *journal) add(format string, args ...any) {
+func (j *journal) add(source string, err error) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
-	j.mu.entries = append(j.mu.entries, now()+" "+fmt.Sprintf(format, args...))
+	j.mu.entries = append(j.mu.entries, disruption{at: now(), source: source, err: err})
 }
 
 // take empties the journal, and returns a summary that is empty without any disruption.
@@ -41,8 +46,18 @@ func (j *journal) take() string {
 	if len(entries) == 0 {
 		return ""
 	}
-	const shown = 12
-	return fmt.Sprintf("%d disruptions:\n%s", len(entries), strings.Join(entries[:min(len(entries), shown)], "\n"))
+	var lines []string
+	counts := map[string]int{}
+	for _, e := range entries {
+		counts[e.source]++
+	}
+	for _, e := range entries {
+		if n := counts[e.source]; n > 0 {
+			lines = append(lines, fmt.Sprintf("%s %s (first of %d): %v", e.at, e.source, n, e.err))
+			delete(counts, e.source)
+		}
+	}
+	return "\n" + strings.Join(lines, "\n")
 }
 
 // expectNone ends a stage that no application may notice.
@@ -60,6 +75,16 @@ func (j *journal) tolerate(stage string) {
 	j.t.Logf("%s %s: done. %s", now(), stage, j.take())
 }
 
+// expectSome is like tolerate, for a stage that cannot go unnoticed. It shows that the journal works.
+func (j *journal) expectSome(stage string) {
+	j.t.Helper()
+	summary := j.take()
+	if summary == "" {
+		j.t.Errorf("%s: no application has noticed it", stage)
+	}
+	j.t.Logf("%s %s: done. %s", now(), stage, summary)
+}
+
 // repeat calls step in the background until the test ends, with a pause after each call. Its errors are disruptions.
 func (f *fleet) repeat(what string, pause time.Duration, step func(context.Context) error) {
 	ctx := f.t.Context()
@@ -72,7 +97,7 @@ func (f *fleet) repeat(what string, pause time.Duration, step func(context.Conte
 				return
 			}
 			if err != nil {
-				f.journal.add("%s: %v", what, err)
+				f.journal.add(what, err)
 			}
 			select {
 			case <-ctx.Done():

@@ -79,7 +79,7 @@ func TestMove(t *testing.T) {
 	a.verify(consul)
 	g.expectRemaining()
 	holders = a.holders(consul)
-	f.journal.tolerate("the way back")
+	f.journal.expectSome("the way back")
 
 	there("the second switch")
 

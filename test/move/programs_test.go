@@ -7,6 +7,7 @@ package move
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"net/http"
 	"path/filepath"
@@ -144,7 +145,7 @@ func (v *vault) verify() {
 	before := len(*v.stored.Load())
 	eventually(t, func() error {
 		if len(*v.stored.Load()) < before+2 {
-			return fmt.Errorf("no secret is stored in Vault: %s", v.f.journal.take())
+			return errors.New("no secret is stored in Vault")
 		}
 		return nil
 	})

@@ -77,7 +77,7 @@ func (w *writer) awaitProgress() {
 	before := len(w.acknowledged())
 	eventually(w.f.t, func() error {
 		if len(w.acknowledged()) < before+2 {
-			return fmt.Errorf("no key is written below %s: %s", w.prefix, w.f.journal.take())
+			return fmt.Errorf("no key is written below %s", w.prefix)
 		}
 		return nil
 	})
