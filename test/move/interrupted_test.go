@@ -6,9 +6,12 @@
 package move
 
 import (
+	"errors"
 	"flag"
 	"fmt"
 	"net/http"
+	"os/exec"
+	"regexp"
 	"slices"
 	"strings"
 	"syscall"
@@ -20,7 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-var only = flag.String("only", "", "TestInterrupted runs only the trips whose name contains this text")
+var only = flag.String("only", "", "TestInterrupted runs only the trips whose name matches this regular expression")
 
 // A moment is a point in a command of holdfast migrate: it has just printed a text, and the move is in a phase.
 type moment struct {
@@ -74,17 +77,17 @@ func TestInterrupted(t *testing.T) {
 		name string
 		run  func()
 	}{
-		{"kill migrate early", func() { r.everyPhase(killMigrate, beforeFence, beforeLifting) }},
-		{"kill migrate late", func() { r.everyPhase(killMigrate, afterFence, afterLifting) }},
+		{"kill migrate", func() { r.everyPhase(killMigrate) }},
+		{"kill migrate before the fence", func() { r.thereAndBack(killMigrate, beforeFence, beforeLifting) }},
 		{"kill migrate and revert", r.revertBoth},
-		{"kill a client node", func() { r.everyPhase(r.killNode, afterFence, afterLifting) }},
-		{"kill Consul's leader early", func() { r.everyPhase(r.killConsulLeader, beforeFence, beforeLifting) }},
-		{"kill Consul's leader late", func() { r.everyPhase(r.killConsulLeader, afterFence, afterLifting) }},
-		{"kill Holdfast's leader", func() { r.everyPhase(r.killHoldfastLeader, afterFence, afterLifting) }},
+		{"kill a client node", func() { r.everyPhase(r.killNode) }},
+		{"kill Consul's leader", func() { r.everyPhase(r.killConsulLeader) }},
+		{"kill Consul's leader before the fence", func() { r.thereAndBack(r.killConsulLeader, beforeFence, beforeLifting) }},
+		{"kill Holdfast's leader", func() { r.everyPhase(r.killHoldfastLeader) }},
 		{"cut off from Holdfast", r.cutFromHoldfast},
 		{"cut off from everything", r.cutFromEverything},
 	} {
-		if strings.Contains(trip.name, *only) {
+		if regexp.MustCompile(*only).MatchString(trip.name) {
 			t.Logf("%s === %s", now(), trip.name)
 			trip.run()
 			f.journal.tolerate(trip.name)
@@ -95,25 +98,24 @@ func TestInterrupted(t *testing.T) {
 	}
 }
 
-// everyPhase goes there and back, with the fault in each of the four phases.
-func (r *trial) everyPhase(f fault, switching, returning moment) {
+// everyPhase causes the fault in each of the four phases.
+func (r *trial) everyPhase(f fault) {
 	r.t.Helper()
 	r.interrupt(r.prepareCommand(), whilePreparing, f)
 	r.resume(migrateproto.Preparing)
 	r.verify(r.consuls)
+	r.thereAndBack(f, afterFence, afterLifting)
+	r.thereAndBack(f, afterOpening, beforeLifting)
+}
 
-	r.interruptSwitch(switching, f)
+func (r *trial) thereAndBack(f fault, there, back moment) {
+	r.t.Helper()
+	r.interruptSwitch(there, f)
 	r.resume(migrateproto.Switched)
 	r.verify(r.holdfasts)
-
-	r.interruptReturn(returning, f)
+	r.interruptReturn(back, f)
 	r.resume(migrateproto.Preparing)
 	r.verify(r.consuls)
-
-	r.interruptSwitch(afterOpening, f)
-	r.resume(migrateproto.Switched)
-	r.verify(r.holdfasts)
-	r.goBack()
 }
 
 // revertBoth abandons a switch that has outlasted the sessions, and then a way back.
@@ -258,7 +260,7 @@ func (r *trial) finish(migrate *harness.Process) error {
 		r.t.Fatalf("migrate has not exited:\n%s", migrate.Output())
 	}
 	err := migrate.Wait()
-	if err != nil {
+	if exit, ok := errors.AsType[*exec.ExitError](err); ok && exit.Exited() {
 		r.t.Logf("%s migrate has ended with %v:\n%s", now(), err, migrate.Output())
 	}
 	return err
@@ -296,7 +298,7 @@ func (r *trial) resume(want migrateproto.Phase) {
 		if s.Phase == want && s.Unknown == "" && s.Fenced == (want == migrateproto.Switched) {
 			return
 		}
-		r.t.Logf("%s the status is %+v", now(), s)
+		r.t.Logf("%s in the phase %q, the advice is: %s", now(), s.Phase, s.Before)
 		switch {
 		case s.Phase == migrateproto.Switched && want == migrateproto.Preparing:
 			r.removeFence()
