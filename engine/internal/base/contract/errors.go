@@ -25,6 +25,8 @@ var (
 	// ErrSetupPending means that a new cluster accepts no clients yet.
 	ErrSetupPending = fmt.Errorf("%w: the cluster accepts no clients until its restore and ACL setup are complete: "+
 		"wait for the apply that creates it, or run that apply again", ErrNotReady)
+	// ErrMigrationPending means that a migration has closed the cluster.
+	ErrMigrationPending = fmt.Errorf("%w: the cluster accepts no clients until the migration into it is complete", ErrNotReady)
 	// ErrNotMember means that a new server has not joined a partition yet.
 	ErrNotMember = fmt.Errorf("%w: it is still joining the cluster: retry, or use another node", ErrNotReady)
 	// ErrBusy means that a queue was full. The request had no effect.

@@ -205,10 +205,13 @@ func (r *Replica) deliver(ctx context.Context, c *forward.Call, maybeApplied boo
 }
 
 // refusal returns the error for the outcome Refused. Older servers reject outcomes that they do not know, so the class of a
-// quota error travels as the prefix of the text.
+// quota error travels as the prefix of the text, and that of a pending migration as its suffix.
 func refusal(text string) error {
 	if strings.HasPrefix(text, admission.ErrQuota.Error()) {
 		return admission.ParseQuotaError(text)
+	}
+	if why, pending := strings.CutSuffix(text, contract.ErrMigrationPending.Error()); pending {
+		return fmt.Errorf("%s%w", why, contract.ErrMigrationPending)
 	}
 	return fmt.Errorf("the leader refused the request: %s", text)
 }

@@ -30,7 +30,7 @@ import (
 
 var (
 	// ErrPending is the error for clients while a migration is in progress.
-	ErrPending = fmt.Errorf("%w: the cluster accepts no clients until the migration into it is complete", contract.ErrNotReady)
+	ErrPending = contract.ErrMigrationPending
 
 	errSuperseded = fmt.Errorf("%w: another process has started, resumed or finished the migration", contract.ErrRefused)
 )
