@@ -104,7 +104,7 @@ func (f *fleet) reportErrors(dir string) {
 		lines := slices.DeleteFunc(strings.Split(string(text), "\n"), func(line string) bool {
 			return !strings.Contains(strings.ToLower(line), "error") || strings.Contains(line, "rate limit")
 		})
-		for _, line := range lines[max(0, len(lines)-3):] {
+		for _, line := range lines[max(0, len(lines)-2):] {
 			t.Logf("%s: %.300s", filepath.Base(name), line)
 		}
 	}

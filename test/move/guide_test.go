@@ -237,22 +237,14 @@ func (g *guide) finalize() {
 	g.expectPhase(migrateproto.Finalized)
 }
 
-// stopConsul stops the agents, and then the servers.
-func (g *guide) stopConsul() {
-	for _, m := range slices.Concat(g.clients, g.consuls) {
-		m.consul.Stop()
-		<-m.consul.Done()
-	}
-}
-
-// takeOverPorts restarts a client node on the ports of its agent, which has stopped.
-func (g *guide) takeOverPorts(m *machine) {
+// replaceAgent stops a machine's agent, and restarts its client node on the agent's ports.
+func (g *guide) replaceAgent(m *machine) {
 	g.t.Helper()
+	stop(m.consul)
 	m.run(g.quoted("holdfast redirect -undo"))
 	must(g.t, os.Remove(m.path(moveFile)))
 	m.write("/etc/holdfast.d/dns.hcl", "ports { dns = 8600 }")
-	m.holdfast.Stop()
-	<-m.holdfast.Done()
+	stop(m.holdfast)
 	g.startHoldfast(m)
 }
 

@@ -150,6 +150,12 @@ func (m *machine) launch(command string, o harness.Options) *harness.Process {
 	return p
 }
 
+// stop ends a process gracefully, and waits until it has exited.
+func stop(p *harness.Process) {
+	p.Stop()
+	<-p.Done()
+}
+
 // unprivileged gives a new directory to the user nobody, and returns the prefix of a command that runs there as that user.
 func (m *machine) unprivileged(dir string) string {
 	m.t.Helper()

@@ -84,18 +84,20 @@ func TestMove(t *testing.T) {
 	there("the second switch")
 
 	g.finalize()
-	g.stopConsul()
 	a.outlastSessions(holdfast)
 	a.verify(holdfast)
 	a.expectHolders(holdfast, holders)
-	f.journal.expectNone("finalizing, and stopping Consul")
+	f.journal.expectNone("finalizing")
 
 	// A node has no API while it restarts.
 	for _, m := range f.clients {
-		g.takeOverPorts(m)
+		g.replaceAgent(m)
+	}
+	for _, m := range f.consuls {
+		stop(m.consul)
 	}
 	a.verify(holdfast)
-	f.journal.tolerate("restarting the nodes")
+	f.journal.tolerate("retiring Consul")
 	g.expectAllFollowed()
 }
 
