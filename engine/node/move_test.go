@@ -33,11 +33,11 @@ const moveToken = "3e1f7a52-0000-4000-8000-00000000000b"
 
 // A consulMachine is a client node, and an imitation of a Consul agent that has the service web.
 type consulMachine struct {
-	t       *testing.T
-	cfg     node.Config
-	dir     string
-	client  *node.Client
-	service atomic.Pointer[string] // as JSON
+	t        *testing.T
+	cfg      node.Config
+	dir      string
+	client   *node.Client
+	services atomic.Pointer[string] // as the agent lists them
 }
 
 func newConsulMachine(t *testing.T, server string) *consulMachine {
@@ -47,7 +47,7 @@ func newConsulMachine(t *testing.T, server string) *consulMachine {
 	ports := freeport.GetN(t, 2)
 	m.cfg = node.Config{
 		Node: "web-1", NodeID: "node-web-1", BindAddress: "127.0.0.1", ServerPort: ports[0], HTTPAddress: "127.0.0.1:0", Version: "test",
-		DNSAddress: fmt.Sprint("127.0.0.1:", ports[1]), Logger: hclog.NewNullLogger(), Gossip: &node.Gossip{Join: []string{server}},
+		DNSAddress: fmt.Sprint("127.0.0.1:", ports[1]), Logger: hclog.New(&hclog.LoggerOptions{Name: "web-1", Output: t.Output()}), Gossip: &node.Gossip{Join: []string{server}},
 	}
 	m.cfg.Restrictions.ACL = httpapi.ACLConfig{Enabled: true, Deny: true, DefaultToken: moveToken}
 	m.cfg.Options.ConsulAgent = options.ConsulAgent{DataDir: t.TempDir(), HTTPAddress: agent.Listener.Addr().String()}
@@ -56,21 +56,21 @@ func newConsulMachine(t *testing.T, server string) *consulMachine {
 	return m
 }
 
-// register sets the address of the agent's service.
+// register replaces the agent's instance. Its address is also its ID.
 func (m *consulMachine) register(address string) {
-	service := fmt.Sprintf(`{"ID": "web", "Service": "web", "Address": %q}`, address)
+	service := fmt.Sprintf(`{"ID": %[1]q, "Service": "web", "Address": %[1]q}`, address)
 	dir := filepath.Join(m.cfg.Options.ConsulAgent.DataDir, "services")
 	err := errors.Join(os.MkdirAll(dir, 0o700), os.WriteFile(filepath.Join(dir, "web"), []byte(`{"Source": "remote", "Service": `+service+`}`), 0o600))
 	if err != nil {
 		m.t.Fatal(err)
 	}
-	m.service.Store(&service)
+	m.services.Store(new(fmt.Sprintf("{%q: %s}", address, service)))
 }
 
 func (m *consulMachine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	switch {
 	case r.URL.Path == "/v1/agent/services":
-		fmt.Fprintf(w, `{"web": %s}`, *m.service.Load())
+		fmt.Fprint(w, *m.services.Load())
 	case strings.HasPrefix(r.URL.Path, "/v1/agent/"):
 		fmt.Fprint(w, "{}")
 	case r.URL.Query().Has("index"):
@@ -193,15 +193,15 @@ func TestClientNodeFollowsMove(t *testing.T) {
 		}
 		call("PUT "+migrateproto.MovePath, s, &move)
 	}
-	awaitServedBy := func(by migrateproto.Cluster) {
+	awaitServedBy := func(by migrateproto.Cluster, instance string) {
 		t.Helper()
-		await(server, "GET "+migrateproto.TablesPath, fmt.Sprintf(`"healthy":{"web":true},"served_by":%q`, by))
+		await(server, "GET "+migrateproto.TablesPath, fmt.Sprintf(`"healthy":{%q:true},"served_by":%q`, instance, by))
 	}
 	await(server, "GET /v1/acl/token/self", "200 ")
 	call("PUT "+migrateproto.Path, migrateproto.Begin{Source: "Consul dc1"}, new(migrateproto.Pending))
 	step(migrateproto.Preparing)
 	m.start()
-	awaitServedBy(migrateproto.Consul)
+	awaitServedBy(migrateproto.Consul, "192.0.2.1")
 	m.expect(send(m.client, "PUT /v1/kv/k", "v"), "200 consul")
 
 	blocked := make(chan string, 1)
@@ -213,21 +213,21 @@ func TestClientNodeFollowsMove(t *testing.T) {
 	if got := <-blocked; got != "200 " && got != "404 " {
 		t.Errorf("the blocked query returned %q", got)
 	}
-	awaitServedBy(migrateproto.Holdfast)
+	awaitServedBy(migrateproto.Holdfast, "192.0.2.1")
 
 	step(migrateproto.Returning)
 	held := make(chan string, 1)
 	go func() { held <- send(m.client, "PUT /v1/kv/k", "v") }()
 	step(migrateproto.Preparing)
 	m.expect(<-held, "200 consul")
-	awaitServedBy(migrateproto.Consul)
+	awaitServedBy(migrateproto.Consul, "192.0.2.1")
 
 	m.register("192.0.2.2")
-	await(m.client, "GET /v1/agent/services", "192.0.2.2")
+	awaitServedBy(migrateproto.Consul, "192.0.2.2")
 	step(migrateproto.Switching)
 	step(migrateproto.Switched)
 	await(m.client, "PUT /v1/kv/k", "200 true")
-	cluster.Eventually(t, "the last change of the agent", func() error { return lacks(m.resolve(), "192.0.2.2") })
+	m.expect(m.resolve(), "192.0.2.2") // the view of the first switch had the other instance
 
 	m.stop()
 	m.start()

@@ -74,6 +74,26 @@ func TestClientACLModeNeverRegresses(t *testing.T) {
 	}
 }
 
+func TestExpireAllConsultsServers(t *testing.T) {
+	for _, before := range []string{"off", "allow"} {
+		synctest.Test(t, func(t *testing.T) {
+			servers, a := &aclServers{}, &tokenCache{}
+			a.relay = &relay.Relay{Context: t.Context(), Servers: func() []string { return []string{"leader"} }, Transport: servers, Logger: hclog.NewNullLogger()}
+			servers.Store("leader", before)
+			if _, err := a.Who(t.Context(), ""); err != nil {
+				t.Fatal(err)
+			}
+			servers.Store("leader", "deny")
+			a.expireAll()
+			on, _ := a.On()
+			id, err := a.Who(t.Context(), "")
+			if !on || err != nil || id.May(acl.Service, "web", acl.Write) {
+				t.Errorf("the policy %q still applies: %v", before, err)
+			}
+		})
+	}
+}
+
 // survivor is a server whose state of the only token can move back, as if the node had switched to one that lags.
 type survivor struct {
 	leaderless, restarted atomic.Bool

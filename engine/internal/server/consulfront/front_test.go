@@ -150,7 +150,7 @@ func TestWriteWithUnknownOutcomeIsNotRepeated(t *testing.T) {
 	}
 }
 
-func TestTakeoverWaitsForRegistrations(t *testing.T) {
+func TestHandoverWaitsForRegistrations(t *testing.T) {
 	onMachine(t, func(m *machine) {
 		registration := m.call("PUT", register+"?wait=500ms", "1")
 		m.step(switched)
@@ -158,17 +158,30 @@ func TestTakeoverWaitsForRegistrations(t *testing.T) {
 		pass(500 * time.Millisecond)
 		m.is(registration, "200 agent")
 		m.expect("passive false")
+
+		registration = m.call("PUT", register+"?wait=500ms", "2")
+		m.step(preparing)
+		m.expect("node applies 2")
+		pass(500 * time.Millisecond)
+		m.is(registration, "200 node")
+		m.expect("returned", "passive true")
 	})
 }
 
 func TestHangingAgentDoesNotBlockSwitch(t *testing.T) {
 	onMachine(t, func(m *machine) {
-		m.set(func(w *world) { w.adoptHangs = true })
+		m.set(func(w *world) { w.hangs = true })
 		pass(roundInterval)
 		m.step(switched)
 		write := m.call("PUT", key, "1")
 		pass(handoverTime)
 		m.is(write, "200 node")
+
+		m.step(preparing)
+		write = m.call("PUT", key, "2")
+		m.is(write, waiting)
+		pass(returnPatience)
+		m.is(write, "200 agent")
 	})
 }
 

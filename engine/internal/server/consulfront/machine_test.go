@@ -92,7 +92,7 @@ type world struct {
 	fenced, closed      bool
 	onAgent             http.HandlerFunc // replaces the agent's behavior
 	adoptErr, returnErr error
-	adoptHangs          bool
+	hangs               bool // in Adopt and Return
 	bypass              string
 
 	adopts  int
@@ -271,14 +271,18 @@ func (m *machine) Adopt(ctx context.Context) error {
 	m.adopts++
 	w := m.world
 	m.mu.Unlock()
-	if w.adoptHangs {
+	if w.hangs {
 		<-ctx.Done()
 		return ctx.Err()
 	}
 	return w.adoptErr
 }
 
-func (m *machine) Return(context.Context) error {
+func (m *machine) Return(ctx context.Context) error {
+	if m.now().hangs {
+		<-ctx.Done()
+		return ctx.Err()
+	}
 	err := m.now().returnErr
 	if err == nil {
 		m.note("returned")
