@@ -30,7 +30,8 @@ func newScreen(node *request.Node, cfg *Config) func(http.ResponseWriter, *http.
 		Restrictions: authz.Restrictions{BlockedPaths: all.BlockedPaths, WritesFrom: all.WritesFrom, ResponseHeaders: all.ResponseHeaders},
 	})
 	pass := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
-		if passed, ok := r.Context().Value(passedKey{}).(*bool); ok {
+		ctx := r.Context()
+		if passed, ok := ctx.Value(passedKey{}).(*bool); ok {
 			*passed = true
 		}
 	})
