@@ -15,7 +15,6 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -25,6 +24,7 @@ import (
 	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/redirect"
 )
@@ -71,7 +71,7 @@ func NewAgent(o options.ConsulAgent, token func() string, writesFrom []netip.Pre
 		TLSHandshakeTimeout: connectTimeout, MaxIdleConnsPerHost: maxIdleConns, IdleConnTimeout: idleTimeout, DisableCompression: true,
 	}
 	if o.TokenFile != "" {
-		if _, err := os.ReadFile(o.TokenFile); err != nil {
+		if _, err := (vfs.OS{}).ReadFile(o.TokenFile); err != nil {
 			return nil, fmt.Errorf("consul_agent.token_file: %w", err)
 		}
 	}
@@ -92,7 +92,7 @@ func NewAgent(o options.ConsulAgent, token func() string, writesFrom []netip.Pre
 func tlsConfig(o options.ConsulAgent) (*tls.Config, error) {
 	c := &tls.Config{MinVersion: tls.VersionTLS12}
 	if o.CAFile != "" {
-		text, err := os.ReadFile(o.CAFile)
+		text, err := vfs.OS{}.ReadFile(o.CAFile)
 		if err != nil {
 			return nil, fmt.Errorf("consul_agent.ca_file: %w", err)
 		}
@@ -144,7 +144,7 @@ func (a *Agent) Token() string {
 	if a.tokenFile == "" {
 		return a.token()
 	}
-	text, _ := os.ReadFile(a.tokenFile) // the agent's refusal is reported
+	text, _ := vfs.OS{}.ReadFile(a.tokenFile) // the agent's refusal is reported
 	return strings.TrimSpace(string(text))
 }
 
