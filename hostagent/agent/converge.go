@@ -252,6 +252,9 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 	if problems = a.programLocked(); len(problems) > 0 {
 		return problems
 	}
+	if problems = a.redirectLocked(ctx, spec); len(problems) > 0 {
+		return problems
+	}
 	a.measureLocked(ctx, c, spec)
 	next := storesRecord{Format: nodedir.Format, SideMounts: stores.SideMounts}.withSides(mayArm(stores.Sides, spec), spec)
 	for i, st := range spec.Stores {

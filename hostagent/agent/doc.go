@@ -37,6 +37,7 @@
 //	configs.json          recent configurations by hash; an engine reports only
 //	                      the hash of its configuration
 //	engine-unit.json      the unit file content that the engine was started with
+//	redirect.json         the Consul agent whose ports the engine's unit redirects
 //	<mount>/holdfast-ca/  a copy of the CA on each data disk; see package certs
 //	disk.lock             see package layout/disk
 //	/etc/holdfast         engine.json and logs.yaml, owned by root and readable

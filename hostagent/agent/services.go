@@ -11,6 +11,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/takeover"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/disk"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 )
@@ -31,7 +32,7 @@ func (a *Agent) host(spec *agentapi.Spec, mounts []disk.Mount, systemd int) unit
 	h := units.Host{
 		Node: spec.Node, Binary: a.opts.Binary, Engine: a.program.Path(), Dir: a.opts.Dir, Buffering: spec.Log.Buffering, AgentLog: a.opts.LogFile,
 		EngineWanted: a.sup == nil || a.sup.State().Wanted, Systemd: systemd, Backup: backupDirectory(spec),
-		Client: spec.IsClient(), LogSinks: spec.LogSinks, ObserverKeys: spec.ObserverKeys,
+		Client: spec.IsClient(), LogSinks: spec.LogSinks, ObserverKeys: spec.ObserverKeys, ConsulAgent: spec.ConsulAgent,
 	}
 	a.mu.Lock()
 	h.Previous = a.mu.stores.previous(spec)
@@ -136,6 +137,18 @@ func (a *Agent) servicesLocked(ctx context.Context, c *convergence, spec *agenta
 	}
 	if err := a.admitObservers(spec); err != nil {
 		c.nonBlocking, c.again = append(c.nonBlocking, problem("observers cannot connect", err, "See the agent's log, and restart the agent.")), true
+	}
+	return nil
+}
+
+// redirectLocked removes a redirect that the spec no longer has. It must precede the engine's configuration, which may return the
+// node to the redirected ports.
+func (a *Agent) redirectLocked(ctx context.Context, spec *agentapi.Spec) []agentapi.Problem {
+	if !a.opts.Systemd {
+		return nil
+	}
+	if err := takeover.Follow(ctx, a.opts.Dir, a.clientDir(), spec.ConsulAgent); err != nil {
+		return []agentapi.Problem{problem("the ports of Consul's agent stay redirected", err, "The agent keeps retrying.")}
 	}
 	return nil
 }

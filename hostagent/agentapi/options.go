@@ -25,7 +25,7 @@ import (
 //	oneof        the allowed strings, separated by spaces
 //	min, max     the range of a number or a duration
 //	required     "true" if it cannot be omitted from its object
-//	on           "servers" or "clients" if only those nodes get it, "agent" if it is not a key of the engine's configuration file
+//	on           "servers" if client nodes do not get it, "pools" if a cluster does not have it, "agent" if it is not a key of the engine's configuration file
 //	doc          its description; 'text' is code
 type Options struct {
 	Datacenter       string            `json:"datacenter,omitempty" tfsdk:"datacenter" since:"3" default:"dc1" is:"label" doc:"Name of the datacenter, which clients use in '?dc=' and in DNS names. It cannot be changed while the cluster exists."`
@@ -64,7 +64,7 @@ type Options struct {
 
 	AutoEncrypt AutoEncrypt `json:"auto_encrypt,omitzero" tfsdk:"auto_encrypt" since:"3" on:"servers" doc:"Certificates for client nodes that are not in 'nodes', such as those of an autoscaled group."`
 
-	ConsulAgent options.ConsulAgent `json:"consul_agent,omitzero" tfsdk:"consul_agent" since:"7" on:"clients" doc:"The Consul agent on the machine of each client node, for a [move from Consul](../guides/migrate-from-consul.md). Servers do not get it."`
+	ConsulAgent options.ConsulAgent `json:"consul_agent,omitzero" tfsdk:"consul_agent" since:"7" on:"pools" doc:"The Consul agent on each machine, which the node [stands in front of](#move-machines-from-consul). With 'ssh' or 'gce'."`
 
 	EnableDebug *bool `json:"enable_debug,omitempty" tfsdk:"enable_debug" since:"3" default:"false" doc:"Serve Go profiles at '/debug/pprof/' even if ACLs are disabled. With ACLs, they always require operator read permission."`
 

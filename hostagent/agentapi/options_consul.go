@@ -47,3 +47,20 @@ func CheckConsulPorts(a options.ConsulAgent, p Ports) *Error {
 	}
 	return nil
 }
+
+// portShift moves a port out of the way of Consul's agent: 8500 becomes 18500.
+const portShift = 10000
+
+// Beside returns the ports of a managed node in front of Consul's agent. Those that the agent has are replaced, and reach the node
+// through the redirect.
+func (p Ports) Beside(a options.ConsulAgent) Ports {
+	for _, text := range []string{a.HTTPAddress, a.HTTPSAddress, a.DNSAddress} {
+		address, _ := netip.ParseAddrPort(text) // an empty one has no port
+		for _, port := range []*int{&p.HTTP, &p.HTTPS, &p.DNS} {
+			if *port != 0 && *port == int(address.Port()) {
+				*port += portShift
+			}
+		}
+	}
+	return p
+}

@@ -58,11 +58,6 @@ func (o Options) ForClient() Options {
 	return o.without(func(tag reflect.StructTag, _ reflect.Value) bool { return tag.Get("on") == "servers" })
 }
 
-// ForServer returns the options that apply to a server.
-func (o Options) ForServer() Options {
-	return o.without(func(tag reflect.StructTag, _ reflect.Value) bool { return tag.Get("on") == "clients" })
-}
-
 // OptionDefault returns the default of the option with the given path, or "" if it has none.
 func OptionDefault(attribute string) string { return optionDefaults[attribute] }
 

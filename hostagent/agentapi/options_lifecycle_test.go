@@ -53,7 +53,8 @@ func TestOptionRevisionsMatchReleases(t *testing.T) {
 		}
 		revision := releasedRevisions[filepath.Base(filepath.Dir(path))]
 		for _, o := range optionLifecycles {
-			released := strings.Contains(string(schema), "\nresource holdfast_cluster."+o.Key+":")
+			released := strings.Contains(string(schema), "\nresource holdfast_cluster."+o.Key+":") ||
+				strings.Contains(string(schema), "\nresource holdfast_client_pool."+o.Key+":")
 			if released != (o.Since <= revision) {
 				t.Errorf("%s is tagged since:\"%d\", but in revision %d it exists = %t (%s)", o.Key, o.Since, revision, released, path)
 			}

@@ -21,7 +21,8 @@ func (f *File) consulAgent(c *Config) error {
 	case a == options.ConsulAgent{}:
 		return nil
 	case c.Client == nil:
-		return refuse("consul_agent.data_dir", a.DataDir, "only a client node can take the place of Consul's agent", "Set server = false, or remove consul_agent.")
+		return &agentapi.Error{What: "the configuration is refused", Field: "consul_agent",
+			Why: "consul_agent is set, but only a client node can take the place of Consul's agent", Next: "Set server = false, or remove consul_agent."}
 	case f.DataDir == "":
 		return refuse("data_dir", "", "it is required with consul_agent", "Specify a new directory, in which the node records what it has adopted.")
 	case filepath.Clean(f.DataDir) == a.DataDir:

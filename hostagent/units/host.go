@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -36,6 +37,8 @@ type Host struct {
 	Side     *Disk
 	// Client is set on a client node, whose engine has no stores and keeps its state in ClientDir.
 	Client bool
+	// ConsulAgent is the agent whose state a client node reads, and whose ports it takes if that has an address.
+	ConsulAgent options.ConsulAgent
 	// Previous lists former side directories that may still hold the log's newest entries. The engine drains them when
 	// it starts.
 	Previous []Previous
@@ -201,6 +204,9 @@ func (h *Host) validate() error {
 	}
 	if len(h.Stores) == 0 && !h.Client {
 		return bad("stores", "", "empty", "Give the node a store.")
+	}
+	if err := checkAccessible("consul_agent.data_dir", h.ConsulAgent.DataDir); err != nil {
+		return err
 	}
 	seen := map[string]string{}
 	for _, d := range h.disks() {

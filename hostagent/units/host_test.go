@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -31,6 +32,10 @@ func hosts() map[string]Host {
 	return map[string]Host{
 		"plain":  {Node: "a", Stores: []Disk{{Path: "/var/lib/holdfast-store"}}, EngineWanted: true, Systemd: 252},
 		"client": {Node: "web-1", Client: true, EngineWanted: true, Systemd: 252},
+		"consul": {
+			Node: "web-1", Client: true, EngineWanted: true, Systemd: 252,
+			ConsulAgent: options.ConsulAgent{DataDir: "/opt/consul", HTTPAddress: "127.0.0.1:8500"},
+		},
 		"disks": {
 			Node: "db1", Engine: "/usr/local/bin/holdfast-engine", Stores: []Disk{{"/mnt/holdfast/1", uuidA, "ext4"}}, Side: &Disk{"/mnt/holdfast/side", uuidS, "xfs"},
 			Buffering: &agentapi.DefaultBuffering, AgentLog: "/var/log/holdfast-agent.log", EngineWanted: true, Systemd: 257,
@@ -100,7 +105,7 @@ func TestVerify(t *testing.T) {
 			for _, f := range set.Files {
 				if unit, ok := unitOf(f.Path); ok {
 					path := filepath.Join(root, unit)
-					text := strings.NewReplacer(`ExecStart="`, `ExecStart="`+root, `ExecStopPost=+-"`, `ExecStopPost=+-"`+root).Replace(f.Text)
+					text := strings.NewReplacer(`ExecStart="`, `ExecStart="`+root, `Post=+-"`, `Post=+-"`+root).Replace(f.Text)
 					if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
 						t.Fatal(err)
 					}

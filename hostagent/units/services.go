@@ -62,6 +62,10 @@ func engine(h *Host) string {
 		u.set("Wants", MountName(h.Side.Path))
 		u.set("After", MountName(h.Side.Path))
 	}
+	if h.ConsulAgent.Running() {
+		u.comment("At boot, Consul's agent starts only when its ports are redirected.")
+		u.set("Before", "consul.service")
+	}
 	u.comment("Restart without a limit: a disk may be unavailable for an hour and then return.")
 	u.set("StartLimitIntervalSec", "0")
 
@@ -72,6 +76,10 @@ func engine(h *Host) string {
 	// logs.yaml is named in the configuration file rather than here, so that the engine can reload it without a
 	// restart.
 	u.words("ExecStart", []string{word(h.Engine), "engine", "-config-file", argument(h.Config)})
+	if h.ConsulAgent.Running() {
+		u.comment("A failure leaves the node running, which then reports that its machine is not prepared.")
+		u.words("ExecStartPost", []string{"+-" + word(h.Binary), "redirect", "-config-file", argument(h.Config)})
+	}
 	if h.Engine != h.Binary {
 		u.comment("After an upgrade, a manual restart uses the new binary, and a restart after a crash uses the old one.")
 		u.words("ExecStopPost", []string{"+-" + word(h.Binary), "agent", "upgrade-engine"})
@@ -145,6 +153,9 @@ func previous(h *Host) string {
 // optional quotes a path with the "-" prefix, which allows it to be missing.
 func optional(path string) string { return `"-` + strings.TrimPrefix(word(path), `"`) }
 
+// systemSecrets are the usual places of a machine's own credentials, each of which may be missing.
+var systemSecrets = strings.Fields("-/etc/shadow -/etc/shadow- -/etc/gshadow -/etc/gshadow- -/etc/ssh -/etc/ssl/private -/var/backups")
+
 // harden adds the engine's sandbox. ProcSubset is not restricted, because the engine reads its mounts, locks and cgroup
 // from /proc and /sys.
 func harden(u *unitText, h *Host) {
@@ -161,10 +172,19 @@ func harden(u *unitText, h *Host) {
 		writable = append(writable, optional(h.Backup)) // an unmanaged disk; the engine runs without it
 	}
 	u.words("ReadWritePaths", writable)
+	capabilities, families := "", "AF_INET AF_INET6 AF_UNIX"
+	if h.ConsulAgent.DataDir != "" {
+		u.comment("Only its own user may read the files that Consul's agent creates, so the engine needs a capability\nto read any file. These paths stay hidden.")
+		u.words("InaccessiblePaths", append([]string{optional(h.Dir)}, systemSecrets...))
+		capabilities = "CAP_DAC_READ_SEARCH"
+	}
+	if h.ConsulAgent.Running() {
+		families += " AF_NETLINK" // to list the connections that bypass the node
+	}
 	for _, d := range []struct{ name, value string }{
 		{"NoNewPrivileges", "yes"},
-		{"CapabilityBoundingSet", ""},
-		{"AmbientCapabilities", ""},
+		{"CapabilityBoundingSet", capabilities},
+		{"AmbientCapabilities", capabilities},
 		{"ProtectHome", "yes"},
 		{"PrivateTmp", "yes"},
 		{"PrivateDevices", "yes"},
@@ -181,7 +201,7 @@ func harden(u *unitText, h *Host) {
 		{"LockPersonality", "yes"},
 		{"MemoryDenyWriteExecute", "yes"},
 		{"RemoveIPC", "yes"},
-		{"RestrictAddressFamilies", "AF_INET AF_INET6 AF_UNIX"},
+		{"RestrictAddressFamilies", families},
 		{"SystemCallArchitectures", "native"},
 		{"SystemCallFilter", "@system-service"},
 		{"SystemCallErrorNumber", "EPERM"},

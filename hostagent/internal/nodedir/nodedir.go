@@ -41,6 +41,8 @@ const (
 	// UnitFile records, in systemd mode, the unit file content that the engine was started with. Timestamps cannot
 	// establish this, because a wrong clock may be corrected while the engine runs.
 	UnitFile = "engine-unit.json"
+	// RedirectFile records, in systemd mode, the Consul agent whose ports may be redirected.
+	RedirectFile = "redirect.json"
 	// ProvisionDir holds the record of provisioning steps.
 	ProvisionDir = "provision"
 	// PKIDir is the keyring's directory.

@@ -22,10 +22,12 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/takeover"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/disk"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
@@ -34,6 +36,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/agenttokens"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/observer"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // claimFile records which cluster owns the machine. The provider writes it before it installs the agent, and deletes it
@@ -45,7 +48,7 @@ const claimFile = "node.json"
 var records = []string{
 	nodedir.LockFile, nodedir.ProcessFile, nodedir.ApplyFile, nodedir.StoresFile, nodedir.RatesFile, nodedir.ConfigsFile, nodedir.UnitFile,
 	nodedir.ProvisionDir, nodedir.EngineFile, nodedir.LogsFile, nodedir.LogsDir, nodedir.PKIDir, nodedir.CertsDir, agentapi.EngineTokenFile,
-	agenttokens.File,
+	agenttokens.File, nodedir.RedirectFile,
 	"wanted.json", "engine-process.json", "engine.log", "engine.log.1", disk.LockName, nodedir.SocketName, nodedir.SpecFile,
 }
 
@@ -102,6 +105,9 @@ func (r Removal) Run(ctx context.Context) error {
 		if err := r.release(ctx, d); err != nil {
 			return err
 		}
+	}
+	if err := takeover.Follow(ctx, r.Dir, units.ClientDir, options.ConsulAgent{}); err != nil {
+		r.Report("left: the redirect of the ports of Consul's agent, which now refuses connections until a reboot: " + problem.Of(err).Why)
 	}
 	if err := r.units(ctx, false); err != nil {
 		return err

@@ -14,6 +14,7 @@ import (
 	"net"
 	"slices"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -36,6 +37,8 @@ type Cluster struct {
 	// Pool names the pool of client nodes, if they are one. What the whole cluster shares, such as its firewall rules and the
 	// layout of its disks, then stays as it is.
 	Pool string
+	// ConsulAgent keeps some of the Ports on each machine of a pool. Other machines still connect to those.
+	ConsulAgent options.ConsulAgent
 }
 
 // Node is a machine that the platform creates or connects to.

@@ -217,6 +217,7 @@ func (d Cluster) Platform(id, binary string, known map[string]bool) platform.Clu
 	}
 	if d.Pool != nil {
 		c.Pool = d.Pool.Name
+		c.ConsulAgent = d.Options.ConsulAgent
 	}
 	c.Ports.DNS = 0 // DNS listens on loopback, and its port may change
 	for _, name := range d.Names() {
@@ -242,7 +243,7 @@ func (d Cluster) NodeSpec(id, name string, machines map[string]platform.Machine)
 		Cluster:      agentapi.Cluster{Name: d.Name, ID: id},
 		Node:         name,
 		BindAddress:  m.Address,
-		Ports:        d.Ports,
+		Ports:        d.Ports.Beside(d.Options.ConsulAgent),
 		HTTPHosts:    d.HTTPHosts,
 		RaftLogStore: node.LogStore,
 		WALFailover:  agentapi.WALFailover{Mode: d.FailoverMode},
@@ -277,7 +278,6 @@ func (d Cluster) NodeSpec(id, name string, machines map[string]platform.Machine)
 		s.WALFailover, s.Backup, s.Options = agentapi.WALFailover{}, nil, s.ForClient()
 		return s.WithDefaults(), true
 	}
-	s.Options = s.ForServer()
 	for i, st := range d.Stores {
 		s.Stores = append(s.Stores, agentapi.StoreSpec{Path: m.Stores[i].Path, Device: m.Stores[i].Device, Disk: st.updateDisk(m.Stores[i].Disk, d.configuredDevice(node.device(i))), Attrs: st.Attrs})
 	}

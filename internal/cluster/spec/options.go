@@ -8,10 +8,12 @@ import (
 	"crypto/sha256"
 	"fmt"
 	"maps"
+	"net/netip"
 	"path"
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -41,6 +43,9 @@ func invalidOptions(d Cluster) []problem.Error {
 		all = append(all, problem.Error{Field: "observer_keys", What: "Invalid value",
 			Why: "observer_keys is set, but the nodes of a local cluster are not reached over SSH", Next: "Omit it."})
 	}
+	if p := unusableConsulAgent(d); p != nil {
+		all = append(all, *p)
+	}
 	if p := misplacedLogFile(d); p != nil {
 		all = append(all, *p)
 	}
@@ -48,6 +53,33 @@ func invalidOptions(d Cluster) []problem.Error {
 		all = append(all, *p)
 	}
 	return all
+}
+
+// unusableConsulAgent returns an error if the nodes could not stand in front of consul_agent.
+func unusableConsulAgent(d Cluster) *problem.Error {
+	refuse := func(field, why, next string) *problem.Error {
+		return &problem.Error{Field: field, What: "Invalid value", Why: why, Next: next}
+	}
+	a := d.Options.ConsulAgent
+	switch {
+	case a == options.ConsulAgent{}:
+		return nil
+	case d.Pool == nil:
+		return refuse("consul_agent", "consul_agent is set, but only a pool of client nodes has it", "Move it to a holdfast_client_pool.")
+	case d.Location.Directory != "":
+		return refuse("consul_agent", "consul_agent is set, but the nodes of a local cluster share one machine", "Omit it.")
+	case a.DNSAddress != "" && d.Ports.DNS == 0:
+		return refuse("consul_agent.dns_address", "consul_agent.dns_address is set, but the nodes serve no DNS", "Set ports.dns to the agent's port.")
+	}
+	for _, l := range []struct{ protocol, agent, node string }{
+		{"http", a.HTTPAddress, d.Options.Addresses.HTTP}, {"dns", a.DNSAddress, d.Options.Addresses.DNS},
+	} {
+		if address, err := netip.ParseAddrPort(l.agent); err == nil && !address.Addr().IsLoopback() && l.node == "" {
+			field := "consul_agent." + l.protocol + "_address"
+			return refuse(field, fmt.Sprintf("%s = %q, but the nodes listen only on loopback", field, l.agent), "Set addresses."+l.protocol+" and allow_plaintext.")
+		}
+	}
+	return nil
 }
 
 // misplacedLogFile returns an error if log_file is outside a node's directory for logs. Elsewhere, the engine may not write, or

@@ -4,10 +4,13 @@
 package spec
 
 import (
+	"cmp"
 	"testing"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 func TestUnsafeOptions(t *testing.T) {
@@ -64,6 +67,30 @@ func TestPlaceOfLogFile(t *testing.T) {
 		found := invalidOptions(Cluster{Location: tc.where, Options: agentapi.Options{LogFile: tc.file}})
 		if (len(found) > 0) != tc.refused {
 			t.Errorf("%q at %v: the errors are %v", tc.file, tc.where, found)
+		}
+	}
+}
+
+func TestUnusableConsulAgent(t *testing.T) {
+	for _, tc := range []struct {
+		field  string
+		change func(*Cluster)
+	}{
+		{"", func(*Cluster) {}},
+		{"consul_agent", func(d *Cluster) { d.Pool = nil }},
+		{"consul_agent", func(d *Cluster) { d.Location.Directory = "/srv" }},
+		{"consul_agent.dns_address", func(d *Cluster) { d.Ports.DNS = 0 }},
+		{"consul_agent.http_address", func(d *Cluster) { d.Options.ConsulAgent.HTTPAddress = "0.0.0.0:8500" }},
+		{"", func(d *Cluster) {
+			d.Options.ConsulAgent.DNSAddress, d.Options.Addresses.DNS = "0.0.0.0:8600", "0.0.0.0"
+		}},
+	} {
+		d := Cluster{Pool: &Pool{}}
+		d.Ports.DNS = 8600
+		d.Options.ConsulAgent = options.ConsulAgent{DataDir: "/opt/consul", HTTPAddress: "127.0.0.1:8500", DNSAddress: "127.0.0.1:8600"}
+		tc.change(&d)
+		if got := cmp.Or(unusableConsulAgent(d), &problem.Error{}); got.Field != tc.field {
+			t.Errorf("got %q (%s), want %q", got.Field, got.Why, tc.field)
 		}
 	}
 }

@@ -39,8 +39,8 @@ func (r *Pool) ImportState(ctx context.Context, req resource.ImportStateRequest,
 	for name, value := range f.poolAttributes() {
 		ds.Append(whole.SetAttribute(ctx, path.Root(name), value)...)
 	}
-	ds.Append(model.ImportOptions(ctx, f.Options, &whole)...)
 	resp.State.Raw = project(whole.Raw, resp.State.Schema.Type().TerraformType(ctx))
+	ds.Append(model.ImportOptions(ctx, f.Options, &resp.State)...)
 	for name, value := range map[string]any{"location": servers.String(), "cluster_id": f.id, "planned_operations": []string{}, "unready_nodes": []string{},
 		"batch_size": config.PoolBatchSize, "max_failures": 0, "node_timeout": config.PoolNodeTimeout} {
 		ds.Append(resp.State.SetAttribute(ctx, path.Root(name), value)...)

@@ -48,13 +48,18 @@ type Plan struct {
 	Routes []Route `json:"routes"`
 }
 
+// Table returns the name of the table for an agent that has an address.
+func Table(agent options.ConsulAgent) string {
+	return "holdfast_" + strings.NewReplacer(".", "_", ":", "_").Replace(cmp.Or(agent.HTTPAddress, agent.HTTPSAddress))
+}
+
 // NewPlan returns the redirect of an agent to the node in front of it. It depends only on the configuration, so that it is the
 // same at boot, before the agent listens.
 func NewPlan(agent options.ConsulAgent, node Listeners) (Plan, error) {
 	if !agent.Running() {
 		return Plan{}, refused("consul_agent has no http_address or https_address", "Specify the configuration of the client node in front of Consul's agent.")
 	}
-	p := Plan{Table: "holdfast_" + strings.NewReplacer(".", "_", ":", "_").Replace(cmp.Or(agent.HTTPAddress, agent.HTTPSAddress))}
+	p := Plan{Table: Table(agent)}
 	for _, port := range []struct {
 		protocol Protocol
 		agent    string
@@ -105,5 +110,5 @@ func coversPort(listener, to netip.AddrPort) bool {
 }
 
 func refused(why, next string) error {
-	return &problem.Error{What: "the agent's ports cannot be redirected", Why: why, Next: next}
+	return &problem.Cause{What: "the agent's ports cannot be redirected", Why: why, Next: next}
 }

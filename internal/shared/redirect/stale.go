@@ -42,7 +42,7 @@ func checkServedByConsul(text []byte) error {
 		Owner migrateproto.Cluster
 	}
 	refuse := func(why, next string) error {
-		return &problem.Error{What: "the redirect was not removed", Why: why, Next: next}
+		return &problem.Cause{What: "the redirect was not removed", Why: why, Next: next}
 	}
 	err := json.Unmarshal(text, &node)
 	switch phase := node.Move.Phase; {

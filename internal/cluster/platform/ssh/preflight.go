@@ -35,7 +35,8 @@ func (p *Platform) Preflight(ctx context.Context, c platform.Cluster) error {
 	if err != nil {
 		return err
 	}
-	wrong := p.each(names(nodes), func(n *node) error { return n.checkNetwork(ctx, c.Ports, all[n.name].inspection) })
+	ports := c.Ports.Beside(c.ConsulAgent)
+	wrong := p.each(names(nodes), func(n *node) error { return n.checkNetwork(ctx, ports, all[n.name].inspection) })
 	return wrong.join(len(nodes))
 }
 

@@ -26,13 +26,17 @@ var optionsType = schema.SingleNestedAttribute{Attributes: optionAttributes()}.G
 func (v optionValues) options(ctx context.Context, ds *diag.Diagnostics) (o agentapi.Options, known bool) {
 	values := map[string]attr.Value{}
 	known = true
+	for name, t := range optionsType.AttrTypes {
+		values[name], _ = t.ValueFromTerraform(ctx, tftypes.NewValue(t.TerraformType(ctx), nil)) // null is valid for every type
+	}
 	for name, value := range v.attributes() {
-		if complete := FullyKnown(ctx, value); !complete || value.IsNull() {
-			known = known && (complete || value.IsNull())
-			t := optionsType.AttrTypes[name]
-			value, _ = t.ValueFromTerraform(ctx, tftypes.NewValue(t.TerraformType(ctx), nil)) // null is valid for every type
+		switch {
+		case value.IsNull():
+		case FullyKnown(ctx, value):
+			values[name] = value
+		default:
+			known = false
 		}
-		values[name] = value
 	}
 	object, d := types.ObjectValue(optionsType.AttrTypes, values)
 	if ds.Append(d...); d.HasError() {
@@ -50,7 +54,7 @@ func (v optionValues) attributes() map[string]attr.Value {
 	return all
 }
 
-// ImportOptions sets the attributes of the options. Those that are not set are null.
+// ImportOptions sets the attributes of the options that the state has. Those that are not set are null.
 func ImportOptions(ctx context.Context, o agentapi.Options, state *tfsdk.State) (ds diag.Diagnostics) {
 	var raw tftypes.Value
 	var value attr.Value
@@ -67,7 +71,9 @@ func ImportOptions(ctx context.Context, o agentapi.Options, state *tfsdk.State) 
 	}
 	object, _ := value.(types.Object) // the value has an object type
 	for name, v := range object.Attributes() {
-		ds.Append(state.SetAttribute(ctx, path.Root(name), v)...)
+		if _, has := state.Schema.GetAttributes()[name]; has {
+			ds.Append(state.SetAttribute(ctx, path.Root(name), v)...)
+		}
 	}
 	return ds
 }

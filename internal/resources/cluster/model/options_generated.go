@@ -37,7 +37,6 @@ type optionValues struct {
 	GossipKeyVersion      types.String `tfsdk:"gossip_key_version"`
 	DNSTokenVersion       types.String `tfsdk:"dns_token_version"`
 	AutoEncrypt           types.Object `tfsdk:"auto_encrypt"`
-	ConsulAgent           types.Object `tfsdk:"consul_agent"`
 	EnableDebug           types.Bool   `tfsdk:"enable_debug"`
 	AgentTLSForChecks     types.Bool   `tfsdk:"enable_agent_tls_for_checks"`
 	CheckUpdateInterval   types.String `tfsdk:"check_update_interval"`

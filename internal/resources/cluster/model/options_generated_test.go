@@ -39,6 +39,9 @@ func TestGeneratedOptionValues(t *testing.T) {
 	const file = "options_generated.go"
 	text := generatedHead
 	for f := range reflect.TypeFor[agentapi.Options]().Fields() {
+		if f.Tag.Get("on") == "pools" {
+			continue
+		}
 		key := f.Tag.Get("tfsdk")
 		value := reflect.TypeOf(optionsType.AttrTypes[key].ValueType(t.Context())).Name() // such as StringValue
 		text += fmt.Sprintf("%s types.%s `tfsdk:%q`\n", f.Name, strings.TrimSuffix(value, "Value"), key)

@@ -18,6 +18,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	engine "github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 )
@@ -167,6 +168,7 @@ func fill(v reflect.Value) {
 func TestOptionsReachTheEngine(t *testing.T) {
 	var want agentapi.Options
 	fill(reflect.ValueOf(&want).Elem())
+	want.ConsulAgent = options.ConsulAgent{} // see TestPoolHasConsulAgent
 	ctx, s := t.Context(), Schema(t.Context())
 	state := tfsdk.State{Schema: s, Raw: tftypes.NewValue(s.Type().TerraformType(ctx), nil)}
 	ds := ImportOptions(ctx, want, &state)
@@ -200,5 +202,20 @@ func TestOptionsReachTheEngine(t *testing.T) {
 	more.Append(state.Get(ctx, &m)...)
 	if got, known := m.options(ctx, &more); known || got.Domain != "x" || more.HasError() {
 		t.Errorf("with an unknown value: known: %t, %+v, %v", known, got, more)
+	}
+}
+
+// TestPoolHasConsulAgent follows the option from an import through the pool's configuration. A cluster does not have it.
+func TestPoolHasConsulAgent(t *testing.T) {
+	var want agentapi.Options
+	fill(reflect.ValueOf(&want.ConsulAgent).Elem())
+	ctx, s := t.Context(), PoolSchema(t.Context())
+	state := tfsdk.State{Schema: s, Raw: tftypes.NewValue(s.Type().TerraformType(ctx), nil)}
+	ds := ImportOptions(ctx, want, &state)
+	if got := PoolOf(state.Raw).ConsulAgent; got != want.ConsulAgent || ds.HasError() {
+		t.Errorf("got %+v (%v), want %+v", got, ds, want.ConsulAgent)
+	}
+	if Schema(ctx).Attributes["consul_agent"] != nil {
+		t.Error("a cluster has consul_agent")
 	}
 }

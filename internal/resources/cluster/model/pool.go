@@ -32,9 +32,10 @@ import (
 func PoolSchema(ctx context.Context) schema.Schema {
 	cluster := Schema(ctx).Attributes
 	all := pick(cluster, "http_hosts log server gossip_key dns_token tls_certificates provision provision_secrets provision_secrets_version")
+	options := optionAttributes()
 	for f := range reflect.TypeFor[agentapi.Options]().Fields() {
 		if name := f.Tag.Get("tfsdk"); f.Tag.Get("on") != "servers" && name != "datacenter" {
-			all[name] = cluster[name]
+			all[name] = options[name]
 		}
 	}
 	part := func(name, attributes, description string) {

@@ -165,7 +165,7 @@ func Schema(ctx context.Context) schema.Schema {
 			}),
 		},
 	}
-	maps.Copy(s.Attributes, optionAttributes())
+	maps.Copy(s.Attributes, clusterOptionAttributes())
 	maps.Copy(s.Attributes, secretsAttributes())
 	maps.Copy(s.Attributes, computedAttributes())
 	return s

@@ -24,6 +24,17 @@ func optionAttributes() map[string]schema.Attribute {
 	return attributesOf(reflect.TypeFor[agentapi.Options]())
 }
 
+// clusterOptionAttributes omits those that only a pool has.
+func clusterOptionAttributes() map[string]schema.Attribute {
+	all := optionAttributes()
+	for f := range reflect.TypeFor[agentapi.Options]().Fields() {
+		if f.Tag.Get("on") == "pools" {
+			delete(all, f.Tag.Get("tfsdk"))
+		}
+	}
+	return all
+}
+
 // attributesOf derives attributes from the tags of a struct. spec.Contradictions validates their values; the validators
 // here only reject zero values, which would mean "omitted".
 func attributesOf(t reflect.Type) map[string]schema.Attribute {
