@@ -22,6 +22,7 @@ var scenarios = map[string]func(*lab){
 	"server": observeServer, "DNS": observeDNS, "client": observeClient, "storage": observeStorage, "backups": observeBackups,
 	"limits": observeLimits, "no leader": observeWithoutLeader, "plaintext": observePlaintext, "security": observeSecurity,
 	"views": observeViews, "Consul": observeConsul, "outputs": observeOutputs, "WAN": observeWAN, "weaknesses": observeWeaknesses,
+	"Consul's agent": observeConsulAgent,
 }
 
 // observedElsewhere lists the keys whose effect takes minutes or hours, leaves the test's own directories, or needs the command

@@ -118,6 +118,7 @@ var dependencies = map[string]string{
 	"settings":          "settings wal_failover",
 	"verify_incoming":   "verify_incoming settings",
 	"addresses":         "addresses allow_plaintext",
+	"consul_agent":      "consul_agent addresses ports gce.#",
 	"other_datacenters": "other_datacenters datacenter",
 	"load_balancer":     "load_balancer ports tls.# local gce.project nodes.*.cluster_address",
 	"leader_placement":  "leader_placement gce.# nodes.*.server nodes.*.voter nodes.*.locality nodes.*.zone",

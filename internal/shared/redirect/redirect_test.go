@@ -1,0 +1,117 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package redirect
+
+import (
+	"fmt"
+	"net/netip"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+)
+
+var at = netip.MustParseAddrPort
+
+func TestRoutes(t *testing.T) {
+	for _, tc := range []struct{ agent, node, want string }{
+		{"127.0.0.1:8500", "127.0.0.2:18500 127.0.0.1:18500", "127.0.0.1:8500>127.0.0.1:18500"},
+		{"127.0.0.1:8500", "0.0.0.0:18500", "127.0.0.1:8500>127.0.0.1:18500"},
+		{"127.0.0.1:8500", "[::1]:18500 10.0.0.1:18500", "127.0.0.1:8500>10.0.0.1:18500"},
+		{"10.0.0.1:8500", "[::]:18500", "10.0.0.1:8500>10.0.0.1:18500"},
+		{"10.0.0.1:8500", "127.0.0.1:18500 10.0.0.2:18500", ""},
+		{"0.0.0.0:8500", "[::]:18500", "0.0.0.0:8500>0.0.0.0:18500"},
+		{"0.0.0.0:8500", "[::1]:18500 10.0.0.1:18500", "[::1]:8500>[::1]:18500 10.0.0.1:8500>10.0.0.1:18500"},
+		{"127.0.0.1:8500", "", ""},
+	} {
+		var node Listeners
+		for address := range strings.FieldsSeq(tc.node) {
+			node.HTTP = append(node.HTTP, at(address))
+		}
+		plan, err := NewPlan(options.ConsulAgent{HTTPAddress: tc.agent}, node)
+		var got []string
+		for _, r := range plan.Routes {
+			got = append(got, fmt.Sprint(r.Agent, ">", r.Node))
+		}
+		if strings.Join(got, " ") != tc.want || (err != nil) != (tc.want == "") {
+			t.Errorf("%s with a node on %q: got %q (%v), want %q", tc.agent, tc.node, got, err, tc.want)
+		}
+	}
+	if plan, err := NewPlan(options.ConsulAgent{HTTPSAddress: "127.0.0.1:8501"}, Listeners{HTTP: []netip.AddrPort{at("127.0.0.1:18500")}}); err == nil {
+		t.Errorf("HTTPS is sent to plain HTTP: %+v", plan)
+	}
+}
+
+func TestMayClose(t *testing.T) {
+	// ago returns a used connection, with the milliseconds since it last sent data, received data, and received an acknowledgment.
+	ago := func(sent, received, ack time.Duration) socket {
+		return socket{sent: 100, received: 100, sinceSent: sent * time.Millisecond, sinceReceived: received * time.Millisecond, sinceAck: ack * time.Millisecond}
+	}
+	unread, unanswered, unused := ago(5000, 6000, 5000), ago(5000, 5000, 5000), ago(5000, 5000, 5000)
+	unread.queued = 1
+	unanswered.sent = 0
+	unused.sent, unused.received = 0, 0
+	for name, tc := range map[string]struct {
+		socket           socket
+		protocol         Protocol
+		lastResort, want bool
+	}{
+		"a response is being sent":        {ago(4, 8, 4), HTTP, true, false},
+		"idle":                            {ago(40, 44, 40), HTTP, false, true},
+		"too briefly idle for TLS":        {ago(40, 44, 40), HTTPS, false, false},
+		"a write may be in flight":        {ago(900, 500, 500), HTTP, true, false},
+		"a request in the same tick":      {ago(500, 500, 500), HTTP, true, false},
+		"a response in the same tick":     {ago(60, 60, 20), HTTP, false, true},
+		"a blocking query":                {ago(1500, 1500, 1500), HTTP, false, true},
+		"queued data":                     {unread, HTTP, true, false},
+		"a first request":                 {unanswered, HTTP, false, false},
+		"a first request, as last resort": {unanswered, HTTP, true, true},
+		"never used":                      {unused, HTTP, false, true},
+		"in its handshake":                {socket{}, HTTP, true, false},
+	} {
+		if got := mayClose(tc.socket, tc.protocol, tc.lastResort); got != tc.want {
+			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestMisroutes(t *testing.T) {
+	m := machine{netip.MustParseAddr("10.0.0.1")}
+	route := Route{DNS, at("0.0.0.0:8600"), at("0.0.0.0:18600")}
+	for _, tc := range []struct {
+		from, to, server      string
+		afterApply, afterUndo bool
+	}{
+		{"10.0.0.9:4000", "10.0.0.1:8600", "10.0.0.1:8600", true, false},
+		{"10.0.0.9:4000", "10.0.0.1:8600", "10.0.0.1:18600", false, true},
+		{"127.0.0.1:8600", "127.0.0.1:4000", "127.0.0.1:4000", true, false},
+		{"127.0.0.85:4000", "127.0.0.1:8600", "127.0.0.1:8600", false, false},
+		{"10.0.0.1:4000", "10.0.0.9:8600", "10.0.0.9:8600", false, false},
+		{"127.0.0.1:4000", "127.0.0.1:18600", "127.0.0.1:18600", false, false},
+	} {
+		f := flow{udp: true, from: at(tc.from), to: at(tc.to), server: at(tc.server)}
+		if apply, undo := m.misroutes(f, route, true), m.misroutes(f, route, false); apply != tc.afterApply || undo != tc.afterUndo {
+			t.Errorf("%+v: got %t and %t", tc, apply, undo)
+		}
+	}
+}
+
+func TestCheckServedByConsul(t *testing.T) {
+	for text, want := range map[string]bool{
+		`{"Move": {"phase": ""}, "Owner": "consul"}`:            true,
+		`{"Move": {"phase": "preparing"}, "Owner": "consul"}`:   true,
+		`{"Move": {"phase": "preparing"}, "Owner": "holdfast"}`: false,
+		`{"Move": {"phase": "switching"}, "Owner": "consul"}`:   false,
+		`{"Move": {"phase": "switched"}, "Owner": "consul"}`:    false,
+		`{"Move": {"phase": "returning"}, "Owner": "holdfast"}`: false,
+		`{"Move": {"phase": "finalized"}, "Owner": "holdfast"}`: false,
+		`{}`: false,
+		`{`:  false,
+	} {
+		if err := checkServedByConsul([]byte(text)); (err == nil) != want {
+			t.Errorf("%s: %v", text, err)
+		}
+	}
+}
