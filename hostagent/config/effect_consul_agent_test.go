@@ -58,7 +58,7 @@ func observeConsulAgent(l *lab) {
 	c.write("token", "for-reading")
 	c.start(client + fmt.Sprintf(`ports { dns = $DNS } consul_agent { http_address = %q dns_address = %q token_file = "$DIR/token" }`, plain.Listener.Addr(), conn.LocalAddr()))
 	c.shows("consul_agent.http_address", c.get("/v1/kv/k"), "^200 the agent")
-	c.shows("consul_agent.dns_address", c.ask("web.service.consul A"), "192.0.2.7")
+	c.shows("consul_agent.dns_address", c.ask("web.service.consul. A"), "192.0.2.7")
 	c.shows("consul_agent.token_file", reads("for-reading"), "^true")
 
 	cert := testca.New(l, "Consul").Issue("agent")
