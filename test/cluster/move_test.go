@@ -11,6 +11,7 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -76,13 +77,21 @@ func TestMoveOpensAndClosesTheCluster(t *testing.T) {
 		}
 
 		returning := c.stepMove(switched, migrateproto.Returning, "")
-		for _, write := range []string{"PUT /v1/kv/k", "DELETE /v1/kv/k", "PUT /v1/txn", "PUT /v1/session/create", "PUT /v1/catalog/register", "POST /v1/query"} {
+		for _, write := range []string{"PUT /v1/kv/k", "DELETE /v1/kv/k", "PUT /v1/session/create", "PUT /v1/catalog/register", "POST /v1/query"} {
 			c.expectResponse(leader, write, "{}", http.StatusServiceUnavailable, "switching back")
 		}
+		c.expectResponse(leader, "PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "k"}}]`, http.StatusServiceUnavailable, "switching back")
+		c.expectResponse(leader, "PUT /v1/txn", `[{"KV": {"Verb": "get", "Key": "k"}}]`, http.StatusOK, "dg==")
+		object, _ := kv.ChangeObjects(kv.ACL.Delete("token/x"))
+		external, _ := kv.Register(&api.CatalogRegistration{Node: "external", Address: "10.0.0.1"})
 		lagging := c.Node(c.Follower("default")) // Apply bypasses its own check
-		if _, err := lagging.Apply(t.Context(), "default", kv.Command{Op: kv.OpPut, Key: "k"}); err == nil {
-			t.Error("the leader accepted a write")
+		for _, cmd := range []kv.Command{{Op: kv.OpPut, Key: "k"}, object, external} {
+			if _, err := lagging.Apply(t.Context(), "default", cmd); err == nil || !strings.Contains(err.Error(), "switching back") {
+				t.Errorf("%v at the leader: %v", cmd.Op, err)
+			}
 		}
+		c.expectResponse(leader, "PUT /v1/agent/service/register", `{"Name": "web"}`, http.StatusOK, "")
+		c.awaitResponse(leader, "/v1/catalog/service/web", `"web"`)
 		c.expectResponse(leader, "GET /v1/kv/k?raw", "", http.StatusOK, "v")
 		c.expectResponse(leader, "PUT /v1/session/renew/"+session.ID, "", http.StatusOK, session.ID)
 		if problems := fmt.Sprint(leader.Stores().Problems); !strings.Contains(problems, `"returning"`) {

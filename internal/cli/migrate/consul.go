@@ -23,6 +23,8 @@ type consul struct {
 	*client
 	acl     migrateproto.ACLMode
 	version string
+	// guard, if set, may refuse the restore of a snapshot.
+	guard func(context.Context) error
 
 	// cache holds the complete ACL objects that the last call of Tables fetched individually, because Consul's lists
 	// omit some fields. last is the result of that call.

@@ -62,6 +62,11 @@ func (f Fence) Any() bool {
 	return slices.ContainsFunc(f, func(s FencedServer) bool { return s.Fenced })
 }
 
+// AtLeader reports whether the leader is fenced, so that no write of a client succeeds while it leads.
+func (f Fence) AtLeader() bool {
+	return slices.ContainsFunc(f, func(s FencedServer) bool { return s.Leader && s.Fenced })
+}
+
 // Unknown returns an error that names the servers whose state is unknown, or nil.
 func (f Fence) Unknown() error {
 	var errs []error
@@ -165,7 +170,7 @@ func (s *FencedServer) reload(ctx context.Context) {
 	bounded, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
 	if _, err := s.client.do(bounded, request{method: http.MethodPut, path: "/v1/agent/reload"}, nil); err != nil {
-		s.Err = fmt.Errorf("reloading it: %w", err)
+		s.Fenced, s.Err = false, fmt.Errorf("reloading it: %w", err)
 		return
 	}
 	for end := time.Now().Add(reloadDelay); ; {
@@ -194,19 +199,18 @@ func (f Fleet) Fence(ctx context.Context) (Fence, error) {
 	return fence, err
 }
 
-// Enforce reloads the servers that are not fenced. The leader is last, and is left alone unless all others are fenced, because
-// Consul accepts writes until then. If the fence is complete, Enforce returns once every write that it let through is applied.
+// Enforce reloads all servers, which also shows that a restart would keep their fence. The leader is last, and is left alone
+// unless all others are fenced, because Consul accepts writes until then. If the fence is complete, Enforce returns once every write that it let through is applied.
 func (f Fleet) Enforce(ctx context.Context) (Fence, error) {
 	fence, err := f.Fence(ctx)
 	if err != nil || fence.Unknown() != nil {
 		return fence, err
 	}
-	openFollower := func(s *FencedServer) bool { return !s.Fenced && !s.Leader }
-	fence.each(ctx, (*FencedServer).reload, openFollower)
-	if slices.ContainsFunc(fence, func(s FencedServer) bool { return openFollower(&s) }) {
+	fence.each(ctx, (*FencedServer).reload, func(s *FencedServer) bool { return !s.Leader })
+	if slices.ContainsFunc(fence, func(s FencedServer) bool { return !s.Leader && !s.Fenced }) {
 		return fence, nil
 	}
-	fence.each(ctx, (*FencedServer).reload, func(s *FencedServer) bool { return !s.Fenced })
+	fence.each(ctx, (*FencedServer).reload, func(s *FencedServer) bool { return s.Leader })
 	if !fence.Complete() {
 		return fence, nil
 	}
@@ -239,7 +243,7 @@ func (f Fleet) Lift(ctx context.Context) (Fence, error) {
 		return fence, err
 	}
 	fence.each(ctx, (*FencedServer).reload, func(s *FencedServer) bool { return s.Fenced && s.Leader })
-	if slices.ContainsFunc(fence, func(s FencedServer) bool { return s.Fenced && s.Leader }) {
+	if fence.AtLeader() {
 		return fence, nil
 	}
 	fence.each(ctx, (*FencedServer).reload, func(s *FencedServer) bool { return s.Fenced })

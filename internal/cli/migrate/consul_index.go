@@ -41,6 +41,9 @@ const (
 // sessions, and ends its lock delays.
 func (c *consul) raiseIndex(ctx context.Context, above uint64, fenced bool) (warning string, err error) {
 	index, err := c.knownIndex(ctx)
+	if fenced {
+		above += restoreMargin / 2 // a lead of a few entries would not last
+	}
 	if err != nil || index > above {
 		return "", err
 	}
@@ -147,6 +150,9 @@ func (c *consul) restoreAbove(ctx context.Context, above uint64) error {
 	rewritten := make(chan error, 1) // receives the one result of the goroutine
 	go func() {
 		err := consuldata.Reindex(archive, &progressReader{saved.Body, idle}, above+restoreMargin)
+		if err == nil && c.guard != nil { // Consul restores nothing before the upload has ended
+			err = c.guard(bound)
+		}
 		rewritten <- err
 		archive.CloseWithError(err)
 	}()

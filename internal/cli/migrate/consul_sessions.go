@@ -32,9 +32,27 @@ const (
 func IsStandIn(s *api.Session) bool { return strings.HasPrefix(s.Name, standInPrefix) }
 
 // Sessions returns Consul's sessions.
-func (f Fleet) Sessions(ctx context.Context) (all []api.Session, err error) {
-	_, err = f.c.get(ctx, "/v1/session/list", &all)
-	return all, err
+func (f Fleet) Sessions(ctx context.Context) ([]api.Session, error) { return f.c.sessions(ctx) }
+
+// sessions merges the older field Checks into NodeChecks. Consul enforces both.
+func (c *consul) sessions(ctx context.Context) ([]api.Session, error) {
+	var listed []struct {
+		api.Session
+		Checks []string
+	}
+	if _, err := c.get(ctx, "/v1/session/list", &listed); err != nil {
+		return nil, err
+	}
+	all := make([]api.Session, len(listed))
+	for i := range listed {
+		all[i] = listed[i].Session
+		for _, id := range listed[i].Checks {
+			if !slices.Contains(all[i].NodeChecks, id) {
+				all[i].NodeChecks = append(all[i].NodeChecks, id)
+			}
+		}
+	}
+	return all, nil
 }
 
 // HoldLocks makes Consul's sessions and locks stand for the given ones, and restarts their TTLs. It destroys all other sessions.

@@ -33,7 +33,7 @@ var consulPaths = map[migrateproto.Kind]struct{ list, one string }{
 
 // Tables implements Source.
 func (c *consul) Tables(ctx context.Context) (t migrateproto.Tables, err error) {
-	if _, err := c.get(ctx, "/v1/session/list", &t.Sessions); err != nil {
+	if t.Sessions, err = c.sessions(ctx); err != nil {
 		return t, err
 	}
 	if t.Objects, err = c.list(ctx, migrateproto.KindQuery); err != nil {

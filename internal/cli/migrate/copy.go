@@ -4,6 +4,7 @@
 package migrate
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -27,6 +28,9 @@ func IsTransient(err error) bool { return errors.As(err, new(transientError)) }
 func NewCopy(source Source, from *Info, target Target, to *Info, o *Options, guard func(context.Context) error) *Copy {
 	r := newRunner(source, from, target, to, o)
 	r.moving, r.guard = true, guard
+	if c, isConsul := target.(*consul); isConsul {
+		c.guard = guard
+	}
 	return &Copy{r: r, secrets: to.Secrets}
 }
 
@@ -44,7 +48,10 @@ func (c *Copy) begin(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		r.pending = now.Pending
+		r.pending = cmp.Or(now.Pending, r.pending) // an open cluster refuses the old run
+	}
+	if err := r.guard(ctx); err != nil { // after that, so that the run of a later step is never taken
+		return err
 	}
 	if err := r.prepareTarget(ctx, c.secrets); err != nil {
 		return err
@@ -174,7 +181,7 @@ func (g guarded) Apply(ctx context.Context, c *migrateproto.Changes) error {
 
 // writer returns the target for the writes of a pass.
 func (r *runner) writer() Target {
-	if r.guard == nil {
+	if r.guard == nil || r.pending != nil { // a closed target refuses an overtaken run itself
 		return r.target
 	}
 	return guarded{r.target, r.guard}

@@ -28,7 +28,7 @@ func (m *Mover) SwitchBack(ctx context.Context) error {
 		return err
 	}
 	fence, err := m.lift(ctx)
-	if err != nil && served && fence.closed > 0 && fence.open == 0 { // nothing has changed, so the pause can end
+	if err != nil && served && fence.Complete() { // nothing has changed, so the pause can end
 		return errors.Join(err, m.step(ctx, &migrateproto.Step{To: migrateproto.Switched}))
 	}
 	if err != nil {
@@ -36,12 +36,12 @@ func (m *Mover) SwitchBack(ctx context.Context) error {
 	}
 	m.Copy.Progress("Consul accepts writes. Copying the changes and the locks")
 	// The locks are held before the copy, against clients that reach Consul directly, and again after it, when they are final.
-	for _, step := range []func(context.Context) error{m.holdLocks, m.copy.Equalize, m.holdLocks} {
+	for _, step := range []func(context.Context) error{m.holdLocks, m.copy.Equalize} {
 		if err := m.persist(ctx, step); err != nil {
 			return err
 		}
 	}
-	if err := m.step(ctx, &migrateproto.Step{To: migrateproto.Preparing}); err != nil {
+	if err := m.stepAfter(ctx, &migrateproto.Step{To: migrateproto.Preparing}, m.holdLocks); err != nil {
 		return err
 	}
 	m.pause = time.Since(start)
@@ -75,21 +75,12 @@ func (m *Mover) startBack(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return m.copy.RaiseIndex(ctx, stateOf(fence).open == 0)
+		return m.copy.RaiseIndex(ctx, fence.AtLeader() && stateOf(fence).open == 0)
 	})
 }
 
-// unchanged returns an error if another process has taken a step. Consul cannot refuse the writes of an overtaken one.
-func (m *Mover) unchanged(ctx context.Context) error {
-	now, err := m.keeper.Move(ctx)
-	if err == nil && now.Revision != m.move.Revision {
-		return refusal("another process has continued the move", "Run holdfast migrate -status.")
-	}
-	return err
-}
-
 // lift lifts the fence, or returns an error.
-func (m *Mover) lift(ctx context.Context) (fenceState, error) {
+func (m *Mover) lift(ctx context.Context) (migrate.Fence, error) {
 	m.Copy.Progress("Reloading the servers of Consul to lift the fence")
 	fence, err := m.fence(ctx, func(ctx context.Context) (migrate.Fence, error) {
 		if err := m.unchanged(ctx); err != nil {
@@ -100,7 +91,7 @@ func (m *Mover) lift(ctx context.Context) (fenceState, error) {
 	if err == nil && fence.Any() {
 		err = refusal("a server of Consul is still fenced", removeFence+" Then run the command again.")
 	}
-	return stateOf(fence), err
+	return fence, err
 }
 
 // holdLocks gives Consul the locks and lock delays that Holdfast had at the last pass.

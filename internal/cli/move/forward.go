@@ -32,7 +32,7 @@ func (m *Mover) startForward(ctx context.Context) (*forward, error) {
 	if m.move.Returned { // all that Holdfast had was copied back
 		o.Overwrite, o.Prune = true, true
 	}
-	m.copy = migrate.NewCopy(m.consul.Target, &m.consul.Info, m.holdfast.Target, &m.holdfast.Info, &o, nil)
+	m.copy = migrate.NewCopy(m.consul.Target, &m.consul.Info, m.holdfast.Target, &m.holdfast.Info, &o, m.unchanged)
 	if err := m.persist(ctx, m.copy.Plan); err != nil {
 		return nil, err
 	}
@@ -208,5 +208,15 @@ func (m *Mover) stay(ctx context.Context) error {
 	if !fence.Complete() {
 		return refusal(fence.Gaps(), advise(migrateproto.Switching, true, stateOf(fence)).before+" Then run the command again.")
 	}
-	return m.step(ctx, &migrateproto.Step{To: migrateproto.Switched})
+	err = m.persist(ctx, func(ctx context.Context) error { // to learn Consul's index
+		if _, err := m.consul.KeyIndex(ctx); err != nil {
+			return err
+		}
+		_, err := m.consul.Tables(ctx)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	return m.step(ctx, &migrateproto.Step{To: migrateproto.Switched, Received: m.consul.Index()})
 }

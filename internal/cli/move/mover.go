@@ -4,6 +4,7 @@
 package move
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -104,8 +105,13 @@ func (m *Mover) persist(ctx context.Context, step func(context.Context) error) e
 	return Persist(ctx, m.Copy.Progress, step)
 }
 
-// step changes the phase. The caller sets the fields of s other than Revision.
+// step changes the phase. The caller sets the fields of s other than Revision and Consent.
 func (m *Mover) step(ctx context.Context, s *migrateproto.Step) error {
+	return m.stepAfter(ctx, s, func(context.Context) error { return nil })
+}
+
+// stepAfter is like step, and calls before ahead of each attempt that may change the phase.
+func (m *Mover) stepAfter(ctx context.Context, s *migrateproto.Step, before func(context.Context) error) error {
 	from, sent := m.move.Phase, false
 	err := m.persist(ctx, func(ctx context.Context) error {
 		if sent { // the response may have been lost
@@ -120,7 +126,12 @@ func (m *Mover) step(ctx context.Context, s *migrateproto.Step) error {
 				return nil
 			}
 		}
-		sent, s.Revision = true, m.move.Revision
+		if m.move.Phase == from {
+			if err := before(ctx); err != nil {
+				return err
+			}
+		}
+		sent, s.Revision, s.Consent = true, m.move.Revision, m.consent()
 		next, err := m.keeper.Step(ctx, s)
 		if err == nil {
 			m.move = next
@@ -131,6 +142,24 @@ func (m *Mover) step(ctx context.Context, s *migrateproto.Step) error {
 		m.Copy.Progress("The phase is now %s", s.To)
 	}
 	return err
+}
+
+// unchanged returns an error if another process has taken a step.
+func (m *Mover) unchanged(ctx context.Context) error {
+	now, err := m.keeper.Move(ctx)
+	if err == nil && now.Revision != m.move.Revision {
+		return refusal("another process has continued the move", "Run holdfast migrate -status.")
+	}
+	return err
+}
+
+// consent returns what the operator has accepted for this command.
+func (m *Mover) consent() migrateproto.Consent {
+	o := &m.Copy
+	return migrateproto.Consent{
+		SkipUnsupported: o.SkipUnsupported, AllowWiderAccess: o.AllowWiderAccess, Overwrite: o.Overwrite, Prune: o.Prune,
+		LeaveBehind: strings.Join(m.LeaveBehind, ","),
+	}
 }
 
 // fence repeats a call that returns the state of the fence.
@@ -219,7 +248,8 @@ func (m *Mover) Status(ctx context.Context) (*Status, error) {
 		s.Unknown = err.Error()
 	}
 	a := advise(move.Phase, err == nil && len(s.Remaining) == 0, fence)
-	s.Before, s.Next, s.Revert = a.before, a.next, a.revert
+	consent := cmp.Or(m.consent(), move.Consent)
+	s.Before, s.Next, s.Revert = a.before, withConsent(a.next, &consent), withConsent(a.revert, &consent)
 	return s, nil
 }
 

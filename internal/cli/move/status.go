@@ -4,6 +4,8 @@
 package move
 
 import (
+	"strings"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
@@ -38,6 +40,25 @@ const (
 	finalizeCommand = "holdfast migrate -finalize"
 	abortCommand    = "holdfast migrate -abort"
 )
+
+// withConsent adds the flags that a command needs in order to continue what the operator has accepted.
+func withConsent(command string, c *migrateproto.Consent) string {
+	if command != prepareCommand && command != switchCommand && command != backCommand {
+		return command
+	}
+	for _, flag := range []struct {
+		name string
+		set  bool
+	}{{"skip-unsupported", c.SkipUnsupported}, {"allow-wider-access", c.AllowWiderAccess}, {"overwrite", c.Overwrite}, {"prune", c.Prune}} {
+		if flag.set {
+			command += " -" + flag.name
+		}
+	}
+	if c.LeaveBehind != "" {
+		command += " -leave-behind '" + strings.ReplaceAll(c.LeaveBehind, "'", `'\''`) + "'"
+	}
+	return command
+}
 
 // The steps that only the operator can take.
 const (

@@ -42,3 +42,17 @@ func TestAdvice(t *testing.T) {
 		}
 	}
 }
+
+func TestTheNextCommandHasTheConsent(t *testing.T) {
+	t.Parallel()
+	consent := &migrateproto.Consent{SkipUnsupported: true, LeaveBehind: "a,it's $x"}
+	for command, want := range map[string]string{
+		backCommand:     `holdfast migrate -switch -reverse -skip-unsupported -leave-behind 'a,it'\''s $x'`,
+		finalizeCommand: finalizeCommand,
+		"":              "",
+	} {
+		if got := withConsent(command, consent); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

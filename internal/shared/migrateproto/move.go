@@ -90,6 +90,18 @@ type Move struct {
 	Pause time.Duration `json:"pause,omitempty"`
 	// Returned means that the fleet has switched back at least once.
 	Returned bool `json:"returned,omitempty"`
+	// Consent is that of the last step. It is printed with the next command, and never applied by itself.
+	Consent Consent `json:"consent,omitzero"`
+}
+
+// Consent is what the operator has accepted with the flags of a step.
+type Consent struct {
+	SkipUnsupported  bool `json:"skip_unsupported,omitempty"`
+	AllowWiderAccess bool `json:"allow_wider_access,omitempty"`
+	Overwrite        bool `json:"overwrite,omitempty"`
+	Prune            bool `json:"prune,omitempty"`
+	// LeaveBehind has the names of nodes, separated by commas.
+	LeaveBehind string `json:"leave_behind,omitempty"`
 }
 
 // Step changes the phase of a move. It is refused unless the move still has the Revision.
@@ -99,6 +111,10 @@ type Step struct {
 	Source   string        `json:"source,omitempty"`
 	Hold     time.Duration `json:"hold,omitempty"`
 	Pause    time.Duration `json:"pause,omitempty"`
+	Consent  Consent       `json:"consent,omitzero"`
+	// Received is Consul's index in a step from Returning to Switched. The receipt is extended to it, because the abandoned way
+	// back has written data that a later one must be able to delete.
+	Received uint64 `json:"received,omitempty"`
 	// Complete is required for the step from Switching to Switched, which opens the cluster.
 	Complete *Complete `json:"complete,omitempty"`
 }

@@ -242,8 +242,12 @@ func (g *Guard) AdmitDuringMigration(ctx context.Context, traits routeattr.Set) 
 }
 
 // AdmitWhileReturning refuses changes of replicated data while a fleet switches back to Consul. Sessions can still be renewed.
+// A transaction may only read, so the leader decides.
 func (g *Guard) AdmitWhileReturning(r *http.Request, traits routeattr.Set) error {
-	if r.Method == http.MethodGet || !g.node.Has(request.Migrations) || traits.Has(routeattr.DuringMigration) || traits.Has(routeattr.Renewal) {
+	if r.Method == http.MethodGet || !g.node.Has(request.Migrations) {
+		return nil
+	}
+	if traits.Has(routeattr.DuringMigration) || traits.Has(routeattr.Renewal) || traits.Has(routeattr.Txn) {
 		return nil
 	}
 	if o := request.OriginOf(r.Context()); o != nil && o.Own {

@@ -87,6 +87,10 @@ func (mig *Migration) admit(cmd []byte) ([]byte, *kv.Result, error) {
 		if err := cmp.Or(mig.Err(), mig.WriteErr()); err != nil {
 			return nil, nil, err
 		}
+	case kv.OpObjects, kv.OpCatalog:
+		if mig.WriteErr() != nil {
+			return cmd, nil, mig.admitWhileReturning(cmd)
+		}
 	case kv.OpSession: // a migration creates sessions in a closed cluster
 		if err := mig.WriteErr(); err != nil {
 			return nil, nil, err

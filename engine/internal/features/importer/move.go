@@ -9,6 +9,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -116,6 +117,7 @@ func afterStep(move migrateproto.Move, closed bool, step *migrateproto.Step, now
 	next.Revision = nextRevision(move.Revision, now)
 	next.Source = cmp.Or(move.Source, step.Source)
 	next.Hold = step.Hold
+	next.Consent = step.Consent
 	next.Pause = cmp.Or(step.Pause, move.Pause)
 	next.Returned = move.Returned || move.Phase == migrateproto.Returning && step.To == migrateproto.Preparing
 	if step.To != move.Phase {
@@ -149,12 +151,51 @@ func (mig *Migration) Step(ctx context.Context, step migrateproto.Step) (migrate
 		text, _ := json.Marshal(record{Source: next.Source, Started: next.Since}) // as in setMove
 		err = mig.fenced(ctx, set, kv.ACL.SetIf(&kv.Object{Name: recordName, JSON: text}, 0))
 	default:
-		err = mig.fenced(ctx, set, fence(&pending))
+		err = mig.fenced(ctx, append([]kv.TxnOp{set, fence(&pending)}, extendReceipt(catalog, step.Received)...)...)
 	}
 	if err == nil && next.Phase == migrateproto.Returning {
 		_, err = mig.replica.Apply(ctx, kv.Command{Op: kv.OpBarrier})
 	}
 	return next, err
+}
+
+// extendReceipt returns the operations that make the receipt cover an index of the source.
+func extendReceipt(c kv.Catalog, index uint64) []kv.TxnOp {
+	stored, _ := c.Object(kv.ACL, migrateproto.ReceiptRecord)
+	receipt := acl.Decode[migrateproto.Receipt](&stored)
+	if receipt.Index == 0 || receipt.Index >= index { // the former covers nothing on purpose
+		return nil
+	}
+	receipt.Index = index
+	text, _ := json.Marshal(&receipt) // as in setMove
+	return []kv.TxnOp{kv.ACL.Set(&kv.Object{Name: migrateproto.ReceiptRecord, JSON: text})}
+}
+
+// admitWhileReturning refuses a command with operations on objects or the catalog, unless it is a step of the move, or about
+// nodes that run an agent. Those are not copied back, and DNS needs their health.
+func (mig *Migration) admitWhileReturning(body []byte) error {
+	cmd, _, err := kv.DecodeCommand(body)
+	if err != nil {
+		return err
+	}
+	ops, err := kv.TxnOps(cmd.Value)
+	if err != nil {
+		return err
+	}
+	if cmd.Op == kv.OpObjects {
+		if len(ops) > 0 && ops[0].Verb >= kv.VerbSetACL && ops[0].Key == migrateproto.MoveRecord {
+			return nil
+		}
+		return errReturning
+	}
+	catalog := mig.replica.State().Catalog()
+	for i := range ops {
+		node, _, _ := strings.Cut(ops[i].Key, "\x00")
+		if ops[i].Verb < kv.VerbSetNode || !isAgent(catalog, node) {
+			return errReturning
+		}
+	}
+	return nil
 }
 
 // MoveProblem describes the phase of a move for the status, or returns nil.
