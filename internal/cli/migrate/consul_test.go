@@ -69,7 +69,7 @@ func TestPartialReadsPruneNothing(t *testing.T) {
 		}
 		defer done()
 		target, info := to.connect()
-		_, err = Run(t.Context(), source, from, target, info, Options{Prune: true})
+		_, err = Run(t.Context(), source, from, target, info, Options{Prune: true, AllowUnfenced: true})
 		return err
 	}
 	withRole := func(rules string) map[string]reply {

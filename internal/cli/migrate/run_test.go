@@ -188,7 +188,7 @@ func TestMigration(t *testing.T) {
 	}
 	to.expectKeys()
 
-	report := must(run(from, to, Options{Follow: cutover(func() {
+	report := must(run(from, to, Options{AllowHeldLocks: true, Follow: cutover(func() {
 		to.expectClosed()
 		for range 20 { // the value stays, and its index rises
 			from.put("app/a=1")
