@@ -27,6 +27,7 @@ func TestOnlyTheHarnessStartsEngines(t *testing.T) {
 		// These run the engine on another machine, or in a container.
 		"test/gce/autoscale_test.go",
 		"test/image/variant_test.go",
+		"test/move/guide_test.go",
 		"test/vm/failover_test.go",
 		// These only compare or parse a command line.
 		"hostagent/units/",

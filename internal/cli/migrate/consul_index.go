@@ -25,6 +25,8 @@ const (
 	// whereas each step of writeMargin costs a write.
 	restoreMargin = 1_000_000_000
 	writeMargin   = 1000
+	// restoreLead is how far a fenced Consul must be ahead to need no restore. A lead of a few entries would not last.
+	restoreLead = restoreMargin / 2
 	// maxWriteGap is the largest difference between the indexes that writes are used for.
 	maxWriteGap = 100_000
 	// indexWriters is the number of concurrent writes. Consul commits them in batches, and accepts 200 connections of a client.
@@ -41,10 +43,7 @@ const (
 // sessions, and ends its lock delays.
 func (c *consul) raiseIndex(ctx context.Context, above uint64, fenced bool) (warning string, err error) {
 	index, err := c.knownIndex(ctx)
-	if fenced {
-		above += restoreMargin / 2 // a lead of a few entries would not last
-	}
-	if err != nil || index > above {
+	if err != nil || index > above+restoreLead || !fenced && index > above {
 		return "", err
 	}
 	if fenced {
@@ -142,7 +141,7 @@ func (c *consul) restoreAbove(ctx context.Context, above uint64) error {
 		return err
 	}
 	defer func() { _ = saved.Body.Close() }() // it was only read
-	if indexOf(saved) > above {
+	if indexOf(saved) > above+restoreLead {
 		return nil
 	}
 

@@ -57,24 +57,25 @@ func TestRaiseIndex(t *testing.T) {
 	const start = 50
 	for name, tc := range map[string]struct {
 		agent          *indexedConsul
-		above          uint64
+		lead, above    uint64
 		fenced         bool
 		want, restores uint64
 		warns, fails   bool
 		transient      bool
 	}{
-		"already above":              {agent: &indexedConsul{}, above: start - 1, want: start},
-		"already above, fenced":      {agent: &indexedConsul{}, above: start - 1, fenced: true, want: start},
-		"already above, on a client": {agent: &indexedConsul{isClient: true}, above: start - 1, fenced: true, want: start},
-		"equal":                      {agent: &indexedConsul{}, above: start, fenced: true, want: start + restoreMargin + 1, restores: 1},
-		"fenced, on a client":        {agent: &indexedConsul{isClient: true}, above: 70, fenced: true, want: 70 + restoreMargin + 1, restores: 1},
-		"the restore has no effect":  {agent: &indexedConsul{deaf: true}, above: 70, fenced: true, want: start, restores: 1, fails: true},
-		"the download is truncated":  {agent: &indexedConsul{cut: true}, above: 70, fenced: true, want: start, fails: true, transient: true},
-		"writable":                   {agent: &indexedConsul{}, above: 70, want: 70 + writeMargin},
-		"writable and far behind":    {agent: &indexedConsul{}, above: start + maxWriteGap + 1, want: start, warns: true},
+		"already above":             {agent: &indexedConsul{}, above: start - 1, want: start},
+		"barely above, fenced":      {agent: &indexedConsul{}, above: start - 1, fenced: true, want: start + restoreMargin, restores: 1},
+		"far above, fenced":         {agent: &indexedConsul{}, lead: restoreMargin, above: start, fenced: true, want: start + restoreMargin},
+		"far above, on a client":    {agent: &indexedConsul{isClient: true}, lead: restoreMargin, above: start, fenced: true, want: start + restoreMargin},
+		"equal":                     {agent: &indexedConsul{}, above: start, fenced: true, want: start + restoreMargin + 1, restores: 1},
+		"fenced, on a client":       {agent: &indexedConsul{isClient: true}, above: 70, fenced: true, want: 70 + restoreMargin + 1, restores: 1},
+		"the restore has no effect": {agent: &indexedConsul{deaf: true}, above: 70, fenced: true, want: start, restores: 1, fails: true},
+		"the download is truncated": {agent: &indexedConsul{cut: true}, above: 70, fenced: true, want: start, fails: true, transient: true},
+		"writable":                  {agent: &indexedConsul{}, above: 70, want: 70 + writeMargin},
+		"writable and far behind":   {agent: &indexedConsul{}, above: start + maxWriteGap + 1, want: start, warns: true},
 	} {
 		t.Run(name, func(t *testing.T) {
-			tc.agent.index.Store(start)
+			tc.agent.index.Store(start + tc.lead)
 			s := httptest.NewServer(tc.agent)
 			defer s.Close()
 			c := &consul{client: must(newClient(api.Config{Addresses: []string{s.URL}}))(t)}

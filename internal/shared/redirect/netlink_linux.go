@@ -32,7 +32,7 @@ func (n *netlink) close() { _ = unix.Close(n.fd) } // nothing is buffered
 // NLM_F_ACK, so that the kernel marks the end.
 func (n *netlink) request(kind, flags uint16, body []byte, visit func([]byte)) error {
 	header := make([]byte, unix.NLMSG_HDRLEN)
-	binary.NativeEndian.PutUint32(header, uint32(len(header)+len(body))) //nolint:gosec // requests are short
+	binary.NativeEndian.PutUint32(header, uint32(len(header)+len(body))) // requests are short
 	binary.NativeEndian.PutUint16(header[4:], kind)
 	binary.NativeEndian.PutUint16(header[6:], flags|unix.NLM_F_REQUEST)
 	if err := unix.Sendto(n.fd, append(header, body...), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
@@ -85,7 +85,7 @@ func attribute(list []byte, kind uint16) []byte {
 }
 
 func appendAttribute(list []byte, kind uint16, value []byte) []byte {
-	list = binary.NativeEndian.AppendUint16(list, uint16(unix.NLA_HDRLEN+len(value))) //nolint:gosec // the value was an attribute
+	list = binary.NativeEndian.AppendUint16(list, uint16(unix.NLA_HDRLEN+len(value))) // the value was an attribute
 	list = binary.NativeEndian.AppendUint16(list, kind)
 	list = append(list, value...)
 	return append(list, make([]byte, -len(value)&3)...)

@@ -193,6 +193,8 @@ func describeACL(e *api.TimelineEvent, n *kv.Notice) {
 	e.Subject = either(of.named, label, id)
 	e.Restore = restoreCommand(prefix+"/", n.Former())
 	switch {
+	case id == "": // a row of the cluster itself, such as the phase of a move
+		e.Summary = fmt.Sprintf("the record %q was %sd", noun, verb)
 	case of.named:
 		e.Summary = fmt.Sprintf("the %s %q was %sd", noun, label, verb)
 	case label == "":
