@@ -39,7 +39,7 @@ consul_agent. The flags of holdfast engine are accepted, so add those of your se
 
 The command waits until the node responds, and redirects the addresses in consul_agent to the
 node's own ports. A firewall on this machine sees those ports, and must admit them. It then closes
-the connections that still go to the agent, each while it is idle or has waited for a second.
+the connections that still go to the agent, each while it is idle or waits in a blocking query.
 If a connection never pauses, the command names its process and exits with 1. It may be repeated.
 
   $ sudo holdfast redirect -config-dir /etc/holdfast.d

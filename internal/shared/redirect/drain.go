@@ -18,8 +18,13 @@ const (
 	idleAfter = 30 * time.Millisecond
 	// idleAfterTLS is longer, because TLS and HTTP/2 also send data that is not a response.
 	idleAfterTLS = 300 * time.Millisecond
-	// blockedAfter is the silence from which a request counts as a blocking query.
-	blockedAfter = time.Second
+	// blockedAfter is the silence from which a request counts as a blocking query. Consul holds a write for up to 7 s during an
+	// election.
+	blockedAfter = 8 * time.Second
+	// lastResortAfter is when the connections that remain are closed after shorter silences: idleAfter also with TLS, and
+	// blockedAtLast. Otherwise a busy client would have to be restarted. One that only writes has been idle by then.
+	lastResortAfter = 10 * time.Second
+	blockedAtLast   = time.Second
 	// pollInterval is well below idleAfter, to find short pauses.
 	pollInterval = 10 * time.Millisecond
 )
@@ -28,19 +33,21 @@ const (
 // that waits for its first response is closed only as a last resort.
 func mayClose(s socket, protocol Protocol, lastResort bool) bool {
 	silence := min(s.sinceSent, s.sinceReceived)
-	idle := idleAfter
-	if protocol == HTTPS {
+	idle, blocked := idleAfter, blockedAfter
+	if lastResort {
+		blocked = blockedAtLast
+	} else if protocol == HTTPS {
 		idle = idleAfterTLS
 	}
 	switch {
 	case s.queued > 0:
 		return false
 	case s.sent == 0:
-		return silence > blockedAfter && (s.received == 0 || lastResort)
+		return silence > blockedAtLast && (s.received == 0 || lastResort)
 	case s.respondedLast():
 		return silence >= idle
 	}
-	return silence > blockedAfter
+	return silence > blocked
 }
 
 // respondedLast reports whether the last data went to the client. If both directions had data in one clock tick, a later
@@ -82,7 +89,7 @@ func drain(ctx context.Context, limit time.Duration, protocolOf func(socket) Pro
 			return result, nil
 		}
 		for _, s := range open {
-			may := func(now socket) bool { return mayClose(now, protocolOf(s), elapsed > limit/2) }
+			may := func(now socket) bool { return mayClose(now, protocolOf(s), elapsed > min(lastResortAfter, limit/2)) }
 			if !may(s) {
 				continue
 			}
