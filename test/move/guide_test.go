@@ -81,8 +81,8 @@ func (g *guide) expectAllFollowed() {
 	}
 }
 
-// operate runs a command on the operator's terminal, and confirms its question.
-func (g *guide) operate(command string) {
+// operate runs a command on the operator's terminal, and confirms its question. It returns the output.
+func (g *guide) operate(command string) string {
 	g.t.Helper()
 	ctx, cancel := context.WithTimeout(g.t.Context(), patience)
 	defer cancel()
@@ -94,6 +94,15 @@ func (g *guide) operate(command string) {
 	err := terminal.Run(cmd, "yes", &screen)
 	g.t.Logf("%s to %s $ %s\n%s", began, now(), command, screen.String())
 	must(g.t, err)
+	return screen.String()
+}
+
+// switchWith runs a switch, whose output must not send the operator after machines that have followed it.
+func (g *guide) switchWith(command string) {
+	g.t.Helper()
+	if out := g.operate(command); !strings.Contains(out, fmt.Sprintf("%d of %[1]d are ready", len(g.clients))) {
+		g.t.Errorf("%s does not report that all machines are ready", command)
+	}
 }
 
 // copyConfig copies a machine's files of Consul, and edits the copy.
@@ -220,14 +229,14 @@ func (g *guide) switchOver() {
 	g.t.Helper()
 	g.operate(g.step(`^holdfast migrate -status`))
 	g.placeFence()
-	g.operate(g.switchCommand())
+	g.switchWith(g.switchCommand())
 	g.expectPhase(migrateproto.Switched)
 }
 
 func (g *guide) switchBack() {
 	g.t.Helper()
 	g.removeFence()
-	g.operate(g.backCommand())
+	g.switchWith(g.backCommand())
 	g.expectPhase(migrateproto.Preparing)
 }
 

@@ -26,6 +26,8 @@ const (
 	// fleetPatience is how long a switch waits for machines that lag. A node retries a refused service every 10 s.
 	fleetPatience = 30 * time.Second
 	fleetPoll     = time.Second
+	// reportPatience is how long the status after a switch waits for the machines to report it.
+	reportPatience = 10 * time.Second
 )
 
 // A Cluster is a connected cluster with its description.
@@ -224,8 +226,27 @@ func rest(ctx context.Context, d time.Duration) error {
 	return ctx.Err()
 }
 
+// awaitReports keeps the status after a switch from listing the machines that are only about to report it.
+func (m *Mover) awaitReports(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, reportPatience)
+	defer cancel()
+	for retry.Sleep(ctx, retryDelay) {
+		found, err := m.survey(ctx)
+		if err != nil {
+			return // the status tries again, and shows the error
+		}
+		remaining := found.remaining(m.move.Phase, m.LeaveBehind)
+		if len(remaining) == 0 || !mayPass(remaining) {
+			return
+		}
+	}
+}
+
 // Status reads where the move stands. It fails only if Holdfast cannot be read.
 func (m *Mover) Status(ctx context.Context) (*Status, error) {
+	if m.pause > 0 {
+		m.awaitReports(ctx)
+	}
 	move, err := m.keeper.Move(ctx)
 	if err != nil {
 		return nil, err
