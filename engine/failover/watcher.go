@@ -3,7 +3,11 @@
 
 package failover
 
-import "time"
+import (
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
+)
 
 // watchSoon wakes the watcher, which then polls frequently while any operation is pending.
 func (l *Log) watchSoon() {
@@ -17,7 +21,7 @@ const (
 	// The watcher polls every watchEvery while operations are pending. Otherwise it polls every watchIdle, which is
 	// often enough to enforce MaxSync.
 	watchEvery = 5 * time.Millisecond
-	watchIdle  = 250 * time.Millisecond
+	watchIdle  = alignedtick.Rest
 )
 
 // runWatcher handles the deadlines that must be enforced even if no caller is waiting. It hedges late operations, fails
@@ -35,7 +39,7 @@ func (l *Log) runWatcher() {
 		if l.watch(l.clock.now()) {
 			t.Reset(watchEvery)
 		} else {
-			t.Reset(watchIdle)
+			t.Reset(alignedtick.Until(watchIdle))
 		}
 	}
 }

@@ -143,6 +143,7 @@ func startOnce(ctx context.Context, cfg Config, front *frontend.Frontend, repair
 			n.abandonStart(ctx)
 			return nil, err
 		}
+		clock.Stop()
 		n.up.Store(true)
 		return n, nil
 	case <-n.Done(): // a disk hung for too long, or the server is no longer a member

@@ -44,6 +44,7 @@ func repairStopped(ctx context.Context, cfg Config, corrupt *corruptPartition, f
 	for abort := cfg.AbortRepair; ; abort = nil {
 		select {
 		case err := <-done:
+			clock.Stop()
 			return method, err
 		case <-abort:
 			cancel()

@@ -23,8 +23,8 @@ const (
 	finalWait = 250 * time.Millisecond
 )
 
-// Persist keeps the file current until stop is closed, and then saves it once more. It writes nothing while no entry is
-// applied. A write that hangs is abandoned; what it may store later is still true. callAge returns how long the log's current
+// Persist keeps the file current until stop is closed, and then saves it once more. It sleeps while the file covers the whole
+// log. A write that hangs is abandoned; what it may store later is still true. callAge returns how long the log's current
 // call on the same disk has taken.
 func (t *Tracker) Persist(stop <-chan struct{}, file File, callAge func() time.Duration, log hclog.Logger) {
 	done := make(chan struct{}) // closed by the writer
@@ -46,6 +46,10 @@ func (t *Tracker) keepSaving(stop <-chan struct{}, file File, callAge func() tim
 	var nextSync time.Time
 	current := time.Now() // when the synced file last had every applied entry
 	for final := false; !final; {
+		if synced == written && t.endsBy(synced) {
+			t.awaitEntries(stop)
+			current = time.Now()
+		}
 		select {
 		case <-alignedtick.Next(writeInterval):
 		case <-stop:
@@ -72,6 +76,29 @@ func (t *Tracker) keepSaving(stop <-chan struct{}, file File, callAge func() tim
 		} else if sync {
 			synced = index
 		}
+	}
+}
+
+// endsBy reports whether the log has no entry after an index, so that applying more cannot add to its record.
+func (t *Tracker) endsBy(index uint64) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.mu.log.end() <= index
+}
+
+// awaitEntries returns when the log may have changed, or stop is closed.
+func (t *Tracker) awaitEntries(stop <-chan struct{}) {
+	select {
+	case <-t.grown:
+	case <-stop:
+	}
+}
+
+// wakeWriter ends awaitEntries. It does not block.
+func (t *Tracker) wakeWriter() {
+	select {
+	case t.grown <- struct{}{}:
+	default:
 	}
 }
 

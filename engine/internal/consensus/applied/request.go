@@ -101,6 +101,7 @@ func (t *Tracker) Installing(req *raft.InstallSnapshotRequest) error {
 	}
 	if term, _ := t.raft.Following(); c.term >= term { // otherwise raft discards the snapshot
 		t.mu.log = c.log.extend(t.mu.log...)
+		t.wakeWriter()
 	}
 	return nil
 }

@@ -40,6 +40,8 @@ type Raft interface {
 type Tracker struct {
 	raft Raft
 	lost chan Loss // receives at most one; depth 1; never closed
+	// grown wakes Persist after a change of the outline. Its depth is 1, and it is never closed.
+	grown chan struct{}
 
 	mu struct {
 		sync.Mutex
@@ -52,7 +54,9 @@ type Tracker struct {
 }
 
 // NewTracker returns the tracker of an empty log.
-func NewTracker(r Raft) *Tracker { return &Tracker{raft: r, lost: make(chan Loss, 1)} }
+func NewTracker(r Raft) *Tracker {
+	return &Tracker{raft: r, lost: make(chan Loss, 1), grown: make(chan struct{}, 1)}
+}
 
 // Lost receives the Loss, if one is ever found. The receiver must stop raft.
 func (t *Tracker) Lost() <-chan Loss { return t.lost }
@@ -71,6 +75,7 @@ func (t *Tracker) Storing(entries []*raft.Log) {
 	for _, e := range entries {
 		t.mu.log = t.mu.log.extend(spanOf(e))
 	}
+	t.wakeWriter()
 }
 
 // MayDelete returns ErrLost if the log must stay as it is. It repeats the check of the latest append, because raft may have

@@ -12,6 +12,7 @@ package raftlog
 import (
 	"cmp"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/space"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -33,7 +35,7 @@ import (
 
 const (
 	// checkInterval is how often the size of the log and the free space are checked.
-	checkInterval = 250 * time.Millisecond
+	checkInterval = alignedtick.Rest
 	// fullSnapshotInterval is the minimum time between snapshots on a full disk, where every deletion triggers one,
 	// and between snapshots of an unchanged state or after a failure.
 	fullSnapshotInterval = 10 * time.Second
@@ -177,12 +179,10 @@ type Counts struct {
 func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, reload Reload, counts Counts, await func(raft.Future) error) {
 	var snapshot sync.WaitGroup
 	defer snapshot.Wait()
-	// All servers reach the limit with the same entry. With package alignedtick, they would all take their snapshots at once.
-	tick := time.NewTicker(checkInterval)
-	defer tick.Stop()
+	schedule := newCheckSchedule()
 	for {
 		select {
-		case now := <-tick.C:
+		case now := <-time.After(schedule.pause(c.log.bytes())):
 			if budget, due := c.check(r, reload, counts, now); due {
 				snapshot.Go(func() {
 					defer c.busy.Store(false)
@@ -193,6 +193,28 @@ func (c *Compactor) Run(stop <-chan struct{}, r *raft.Raft, reload Reload, count
 			return
 		}
 	}
+}
+
+// A checkSchedule times the checks of a log. While the log does not grow, they share the wake-ups of an idle server. Otherwise
+// each server has its own phase, because all reach the limit with the same entry, and would take their snapshots at once.
+type checkSchedule struct {
+	phase time.Duration
+	bytes int64 // of the log at the last check
+}
+
+func newCheckSchedule() checkSchedule { return checkSchedule{phase: rand.N(checkInterval)} }
+
+// pause returns the time until the next check, which is at most checkInterval.
+func (s *checkSchedule) pause(bytes int64) time.Duration {
+	aligned := alignedtick.Until(checkInterval)
+	if bytes == s.bytes {
+		return aligned
+	}
+	s.bytes = bytes
+	if aligned > s.phase {
+		return aligned - s.phase
+	}
+	return aligned - s.phase + checkInterval
 }
 
 // compact frees the space for the next snapshot, and takes it if it is due. The next check retries what fails.

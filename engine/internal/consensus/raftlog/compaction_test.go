@@ -3,7 +3,11 @@
 
 package raftlog
 
-import "testing"
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+)
 
 func TestTrailingEntries(t *testing.T) {
 	const mb = 1 << 20
@@ -30,4 +34,21 @@ func TestTrailingEntries(t *testing.T) {
 	if got := log.trailing(9000, 10*mb); got != 1 {
 		t.Errorf("after restoring a snapshot: %d entries are kept, want 1", got)
 	}
+}
+
+func TestOnlyGrowingLogHasOwnPhase(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const ms = time.Millisecond
+		schedule := checkSchedule{phase: 100 * ms}
+		for i, step := range []struct {
+			bytes int64
+			want  time.Duration
+		}{{0, 250 * ms}, {1, 150 * ms}, {2, 250 * ms}, {2, 100 * ms}, {2, 250 * ms}} {
+			got := schedule.pause(step.bytes)
+			if got != step.want {
+				t.Errorf("pause %d lasts %v, want %v", i, got, step.want)
+			}
+			time.Sleep(got)
+		}
+	})
 }

@@ -88,11 +88,24 @@ func (s *silence) advance(now, heard time.Time, step, tolerance time.Duration) {
 	s.checked, s.duration = now, min(s.duration+slept, now.Sub(heard))
 }
 
+// checksPerLease is how often a silence is measured.
+const checksPerLease = 5
+
+// watchInterval returns the longest time until the next check of the leader. A follower rests for half a lease, which is
+// alignedtick.Rest by default, if it still notices in time that the leader has been silent for half of the limit.
+func watchInterval(lease, sinceContact time.Duration, leads bool) time.Duration {
+	interval, rest := lease/checksPerLease, lease/2
+	if leads || sinceContact+rest <= withMargin(lease)/2+interval {
+		return rest
+	}
+	return interval
+}
+
 // WatchLeader starts an election early if the leader is silent, until stop is closed. Raft must be running. It calls
 // expectElection, which must not block, once the leader has been silent for half of the limit.
 func (t *Transport) WatchLeader(stop <-chan struct{}, expectElection func()) {
 	r := t.raft.Load()
-	usual, interval := r.ReloadableConfig().HeartbeatTimeout, t.leaseTime/5
+	usual, interval := r.ReloadableConfig().HeartbeatTimeout, t.leaseTime/checksPerLease
 	s, timeout, expected := silence{checked: time.Now()}, usual, time.Time{}
 	timer := time.NewTimer(interval)
 	defer timer.Stop()
@@ -105,7 +118,7 @@ func (t *Transport) WatchLeader(stop <-chan struct{}, expectElection func()) {
 		t.adjustElectionTimeout()
 		c := t.contact()
 		s.advance(time.Now(), c.at, step, interval/2)
-		step = alignedtick.Until(interval)
+		step = alignedtick.Until(watchInterval(t.leaseTime, time.Since(c.at), r.State() == raft.Leader))
 		want, limit := usual, t.silenceLimit(c)
 		if _, leader := t.following(); limit > 0 && leader != "" && r.State() == raft.Follower {
 			if s.duration >= limit/2 && !expected.Equal(c.at) {

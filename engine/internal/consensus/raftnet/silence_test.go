@@ -178,6 +178,24 @@ func TestSilenceCountsRunningTime(t *testing.T) {
 	}
 }
 
+func TestWatchInterval(t *testing.T) {
+	const ms = time.Millisecond
+	for name, tc := range map[string]struct {
+		lease, sinceContact time.Duration
+		leads               bool
+		want                time.Duration
+	}{
+		"a leader":            {500 * ms, time.Hour, true, 250 * ms},
+		"a recent heartbeat":  {500 * ms, 150 * ms, false, 250 * ms},
+		"a late heartbeat":    {500 * ms, 151 * ms, false, 100 * ms},
+		"a higher multiplier": {2500 * ms, 700 * ms, false, 1250 * ms},
+	} {
+		if got := watchInterval(tc.lease, tc.sinceContact, tc.leads); got != tc.want {
+			t.Errorf("%s: got %v, want %v", name, got, tc.want)
+		}
+	}
+}
+
 func TestBallot(t *testing.T) {
 	short, long := position{Term: 2, Index: 5}, position{Term: 2, Index: 6}
 	b, c, d := candidate{"b", short}, candidate{"c", short}, candidate{"d", long}

@@ -21,6 +21,7 @@ import (
 
 const (
 	catchUpInterval = 10 * time.Millisecond
+	// contactInterval is the time between two checks of the leader, unless the replica rests. See nextCheck.
 	contactInterval = 100 * time.Millisecond
 	// shortWait is how long a request waits when it should fail quickly. The short wait keeps it from failing just before
 	// the node could serve it.
@@ -173,7 +174,7 @@ func (r *Replica) watchContact() {
 		}
 		previous = v
 		select {
-		case <-alignedtick.Next(contactInterval):
+		case <-r.nextCheck():
 		case <-v.Changed:
 		case <-r.ctx.Done():
 			if r.inService() == nil {
@@ -182,6 +183,22 @@ func (r *Replica) watchContact() {
 		}
 	}
 	r.fresh.markOutOfService()
+}
+
+// nextCheck returns the tick that the periodic checks of the leader share.
+func (r *Replica) nextCheck() <-chan time.Time {
+	age := time.Since(r.fresh.current.Last())
+	return alignedtick.Next(checkInterval(r.leaderInfo.Load(), age, r.opts.Timing.HeartbeatTimeout))
+}
+
+// checkInterval lets a replica rest while its leader is established and its state current. Every timeout that the checks enforce
+// is then further away than the next of them. age is the time since the state was last known to be current.
+func checkInterval(v *LeaderInfo, age, heartbeatTimeout time.Duration) time.Duration {
+	established := v.Addr != "" && (v.Ready || !v.Self)
+	if established && age+2*alignedtick.Rest < heartbeatTimeout {
+		return alignedtick.Rest
+	}
+	return contactInterval
 }
 
 func (r *Replica) errCatchingUp() error {

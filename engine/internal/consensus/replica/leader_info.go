@@ -6,11 +6,9 @@ package replica
 import (
 	"context"
 	"errors"
-	"time"
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -70,7 +68,7 @@ func (r *Replica) watchLeader(stop <-chan struct{}) {
 		select {
 		case <-seen:
 		case <-r.raft.LeaderCh():
-		case <-alignedtick.Next(100 * time.Millisecond): // terms change without an observation, and a dropped one must not matter
+		case <-r.nextCheck(): // terms change without an observation, and a dropped one must not matter
 		case <-r.leaderInfo.claimed:
 		case <-stop:
 			return

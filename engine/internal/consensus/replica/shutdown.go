@@ -81,7 +81,10 @@ func (r *Replica) Sever() {
 }
 
 // Quarantine makes the replica refuse all requests from now on, with the given reason. It does not block.
-func (r *Replica) Quarantine(reason string) { r.quarantined.Store(&reason) }
+func (r *Replica) Quarantine(reason string) {
+	r.quarantined.Store(&reason)
+	r.leaderInfo.wakeWatcher()
+}
 
 // Halt stops raft in a quarantined replica that is running, and closes its connections. It does not transfer leadership
 // first, because the leader could send its snapshot to a follower meanwhile. The future completes when raft has stopped.

@@ -101,7 +101,7 @@ func (w *watchdog) poll(stop <-chan struct{}, inspect func(now time.Time) vigila
 		case v == armed || written:
 			tick = alignedtick.Next(watchdogTick)
 		default:
-			tick = alignedtick.Next(contactInterval)
+			tick = w.r.nextCheck()
 			writing = w.r.writing
 		}
 		written = false

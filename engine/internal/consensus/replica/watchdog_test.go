@@ -17,6 +17,7 @@ func TestWatchdogPollsOnlyOnLeader(t *testing.T) {
 		var inspections atomic.Int64
 		r, stop, elected := &Replica{writing: make(chan struct{}, 1)}, make(chan struct{}), make(chan struct{})
 		defer close(stop)
+		r.fresh.init(time.Minute)
 		r.leaderInfo.latest.Store(&LeaderInfo{Changed: elected})
 		go newWatchdog(r).poll(stop, func(time.Time) vigilance {
 			inspections.Add(1)

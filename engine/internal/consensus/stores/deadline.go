@@ -20,7 +20,7 @@ const Grace = time.Second
 const deadlineTick = 100 * time.Millisecond
 
 // A Deadline limits the start of a node, and distinguishes a hung disk from one with much to read. It counts only time in
-// which the process ran. Its timer stops when it has expired.
+// which the process ran. Its timer runs until it has expired, or until Stop.
 type Deadline struct {
 	bound   time.Duration
 	expired chan time.Time // sent by tick, once; depth 1
@@ -54,6 +54,9 @@ func (o *Deadline) leftLocked() time.Duration {
 func (o *Deadline) tick() {
 	o.mu.Lock()
 	defer o.mu.Unlock()
+	if o.mu.timer == nil {
+		return
+	}
 	next := o.leftLocked()
 	if next <= 0 {
 		for _, cancel := range o.mu.cancels {
@@ -67,6 +70,16 @@ func (o *Deadline) tick() {
 		return
 	}
 	o.mu.timer.Reset(min(next, deadlineTick))
+}
+
+// Stop ends the clock of work that has finished. It then no longer wakes the process, and does not expire.
+func (o *Deadline) Stop() {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	if o.mu.timer != nil {
+		o.mu.timer.Stop()
+		o.mu.timer = nil
+	}
 }
 
 // Expired receives a value when the start has exceeded its time and the grace period.
@@ -122,6 +135,7 @@ func (o *Deadline) Extend(timeout time.Duration, work func() error) error {
 // expires after timeout without progress. If the work still does not return, the clock continues.
 func (o *Deadline) Watch(ctx context.Context, timeout time.Duration, work func(context.Context, logstore.Watchdog) error) error {
 	w := watch{start: o, idle: NewDeadline(timeout)}
+	defer w.idle.Stop()
 	o.change(func(left time.Duration) time.Duration {
 		w.extended = left + timeout
 		return left
@@ -143,7 +157,7 @@ func (w watch) Progress() {
 	w.start.change(func(left time.Duration) time.Duration { return max(left, w.extended) })
 }
 
-// change sets the remaining time, unless the start was abandoned.
+// change sets the remaining time, unless the start has finished or was abandoned.
 func (o *Deadline) change(to func(left time.Duration) time.Duration) {
 	o.mu.Lock()
 	defer o.mu.Unlock()

@@ -50,3 +50,17 @@ func TestDeadline(t *testing.T) {
 		})
 	}
 }
+
+// The test fails if the timer of a finished start keeps running.
+func TestStoppedDeadlineDoesNotExpire(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		d := NewDeadline(time.Second)
+		d.Stop()
+		d.tick() // as if the timer had just fired
+		select {
+		case <-d.Expired():
+			t.Error("it has expired")
+		case <-time.After(time.Minute):
+		}
+	})
+}

@@ -78,7 +78,9 @@ func (set *Set) openSide(ctx context.Context, path string) *side {
 	s.size.Store(&space.Size{})
 	mount, _ := mountinfo.MountOf(path) // OpenSide reports a missing path
 	s.mount.Store(&mount)
-	ctx, cancel := NewDeadline(sideOpenTimeout).Context(ctx)
+	clock := NewDeadline(sideOpenTimeout)
+	defer clock.Stop()
+	ctx, cancel := clock.Context(ctx)
 	defer cancel()
 	fs := set.cfg.Disks.FS(path)
 	disk, err := failover.OpenSide(ctx, fs, path)

@@ -24,7 +24,7 @@ import (
 // state with ordinary commands, so that all other nodes enforce it too.
 
 const (
-	replicateInterval = 250 * time.Millisecond
+	replicateInterval = alignedtick.Rest
 	// initialPrefix, followed by the hash of a secret, names the record that marks the initial management token as
 	// created. The record keeps a deleted token from being created again. Older versions ignore it.
 	initialPrefix = "initial-management/"

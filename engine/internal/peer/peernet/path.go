@@ -26,7 +26,7 @@ import (
 
 const (
 	// pathCheckInterval is the interval between decisions about a path.
-	pathCheckInterval = 250 * time.Millisecond
+	pathCheckInterval = alignedtick.Rest
 	// tickJitter covers how much the times between decisions vary, which must not postpone a verdict to the next one.
 	tickJitter = 20 * time.Millisecond
 	// suspectAfter is the silence after which tunnels are tried. It allows for two retransmissions of a ping.

@@ -17,7 +17,7 @@ import (
 
 const (
 	// A server compares its status once for all client nodes. Readiness depends on the time, so no event could announce it.
-	sampleInterval = 250 * time.Millisecond
+	sampleInterval = alignedtick.Rest
 	// sampleTimeout is how long that may take before the server counts as not ready. It still answers pings if it is stuck.
 	sampleTimeout = 2 * time.Second
 	// The keep-alives share those wake-ups. Each serves one group of nodes, so that a whole fleet is never runnable ahead of raft.
