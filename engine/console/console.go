@@ -13,6 +13,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 )
 
 // Config configures a Console.
@@ -85,15 +86,13 @@ func (c *Console) sample(was progress) {
 		seen [buckets]uint64
 		v    interval
 		last = c.started
-		tick = time.NewTicker(fineStep)
 	)
-	defer tick.Stop()
 	c.writes.take(&seen, &v.writes) // discard writes before the first interval
 	for {
 		select {
 		case <-c.stop:
 			return
-		case <-tick.C:
+		case <-alignedtick.Next(fineStep):
 		}
 		now := time.Now()
 		s := c.source.Stores()

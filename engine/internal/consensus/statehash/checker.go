@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/hashicorp/raft"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/divergence"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -157,11 +158,9 @@ func (c *Checker) impose(q *divergence.Quarantine) {
 // appendMarkers appends a marker whenever this server leads and one is due.
 func (c *Checker) appendMarkers(ctx context.Context) {
 	r := c.r
-	tick := time.NewTicker(min(c.cfg.Heartbeat, time.Second))
-	defer tick.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-alignedtick.Next(min(c.cfg.Heartbeat, time.Second)):
 		case <-ctx.Done():
 			return
 		}
