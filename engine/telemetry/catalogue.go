@@ -85,6 +85,7 @@ var catalogue = []Description{
 
 	// Readiness and the links between nodes.
 	{"gossip.handshakes", "counter", nil, "Connections that were opened for gossip probes and broadcasts. A steady rate means that UDP is blocked on the server port."},
+	{"peer.accepted", "counter", []string{"use"}, "Connections that the server port has accepted, by use: relay and gossip for those of client nodes, and server for those of servers."},
 	{"peer.departures", "gauge", nil, "Faulty stores of other servers that have since stopped responding."},
 	{"peer.failed_links", "gauge", nil, "Links to other servers that fail, including those that a tunnel replaces."},
 	{"relay.fallbacks", "counter", nil, "Requests and probes that a client node sent outside its shared connection, because the server did not accept that connection."},

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"os"
 	"slices"
 	"strconv"
@@ -22,6 +23,9 @@ var (
 	newTerms       = figure{"elections", count}
 	termsOnLeaving = figure{"elections when all disconnect", count}
 	newConnections = figure{"new connections per node", count}
+	// These divide the connections of a fleet that gossips. The first is a part of newConnections.
+	gossipConnections = figure{"of those, for gossip", count}
+	otherConnections  = figure{"other connections per node", count}
 )
 
 // restartQuota is the quota of a server, in CPUs. It is fixed, so that a lower idle cost does not make the restart harder.
@@ -63,7 +67,12 @@ func (t *trial) restartUnder(ctx context.Context, agents int, connect func(*keyF
 		if err != nil {
 			return errors.Join(failed, err)
 		}
-		t.record(newConnections, (accepted-acceptedBefore)/float64(f.started))
+		realNodes := agents == len(t.clients)
+		if realNodes && failed == nil {
+			failed = t.recordByUse(ctx, accepted-acceptedBefore)
+		} else {
+			t.record(newConnections, (accepted-acceptedBefore)/float64(f.started))
+		}
 		term, err := t.term(ctx)
 		if err == nil {
 			t.record(newTerms, float64(term-termBefore))
@@ -71,11 +80,44 @@ func (t *trial) restartUnder(ctx context.Context, agents int, connect func(*keyF
 		if err := errors.Join(failed, err); err != nil {
 			return err
 		}
-		if agents == len(t.clients) { // real nodes stay connected without watches
+		if realNodes { // they stay connected without watches
 			return nil
 		}
 		return f.disconnect(ctx, term)
 	})
+}
+
+// recordByUse divides all connections since the start of the servers into those that they have accepted from client nodes, and
+// the rest. If the servers do not count them, all are attributed to the client nodes.
+func (t *trial) recordByUse(ctx context.Context, all float64) error {
+	var relay, gossip float64
+	for _, n := range t.servers {
+		err := t.root(n).send(ctx, http.MethodGet, "/v1/agent/metrics?format=prometheus", nil, func(r response) error {
+			relay += acceptedFor("relay", string(r.body))
+			gossip += acceptedFor("gossip", string(r.body))
+			return nil
+		})
+		if err != nil && t.system.Name() == holdfastName {
+			return err
+		}
+	}
+	nodes := float64(len(t.clients))
+	if relay == 0 {
+		t.record(newConnections, all/nodes)
+		return nil
+	}
+	t.record(newConnections, (relay+gossip)/nodes)
+	t.record(gossipConnections, gossip/nodes)
+	t.record(otherConnections, max(all-relay-gossip, 0)/nodes)
+	return nil
+}
+
+// acceptedFor returns the metric peer.accepted of a use from Prometheus's text format, or 0.
+func acceptedFor(use, metrics string) float64 {
+	_, rest, _ := strings.Cut(metrics, `peer_accepted{use="`+use+`"} `)
+	text, _, _ := strings.Cut(rest, "\n")
+	value, _ := strconv.ParseFloat(text, 64) // 0 if the server lacks the metric
+	return value
 }
 
 // disconnect stops all nodes at once, and counts the elections that follow.

@@ -10,6 +10,8 @@ import (
 	"io"
 	"net"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
 // accept performs the handshake and passes the connection to its handler.
@@ -93,7 +95,27 @@ func (m *Mux) handshake(conn net.Conn) (fn func(net.Conn, string), from string, 
 		return nil, "", err
 	}
 	m.recordCaller(conn, &p)
+	m.countAccepted(&p)
 	return m.charged(&p, fn), p.from, conn.SetDeadline(time.Time{})
+}
+
+// countAccepted counts a connection whose handshake has succeeded.
+func (m *Mux) countAccepted(p *preamble) {
+	m.mu.Lock()
+	listed := m.mu.nodes[p.from]
+	m.mu.Unlock()
+	telemetry.Process().Counter("peer.accepted", telemetry.Label{Name: "use", Value: useOf(p.kind, listed)}).Add(1)
+}
+
+// useOf returns the label under which a connection is counted. listed means that the caller is in the list of servers.
+func useOf(k Kind, listed bool) string {
+	switch {
+	case listed || !k.forClientNodes():
+		return "server"
+	case k == KindGossip:
+		return "gossip"
+	}
+	return "relay"
 }
 
 // AcceptUnlistedHellos lets a node with a server's certificate send a hello although it is not in the list of servers. The handler

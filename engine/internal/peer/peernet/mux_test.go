@@ -166,6 +166,23 @@ func TestOnlyGossipOfClientNodesStaysCharged(t *testing.T) {
 	})
 }
 
+func TestUseOf(t *testing.T) {
+	for _, tc := range []struct {
+		kind   Kind
+		listed bool
+		want   string
+	}{
+		{KindAPI, false, "relay"},
+		{KindGossip, false, "gossip"},
+		{KindGossip, true, "server"},
+		{KindDiscovery, false, "server"},
+	} {
+		if got := useOf(tc.kind, tc.listed); got != tc.want {
+			t.Errorf("%+v: got %q", tc, got)
+		}
+	}
+}
+
 func TestWhoSkipsTheQueue(t *testing.T) {
 	for name, tc := range map[string]struct {
 		node  string
