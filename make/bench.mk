@@ -1,15 +1,18 @@
 # Benchmarks: contributing/benchmarks.md.
 
 FIGURES := $(BIN)/figures
+# The part costs compares with 0.5.0, if this clone has its commit. test/figures/costs.go names that version.
+FIGURES_BASELINE := $(shell git cat-file -e cca7420e 2>/dev/null && echo $(BIN)/released/cca7420e)
 
 .PHONY: figures figures-build figures-render
 figures: figures-build ## as root, on an idle machine: measure this build and write the figures of the manual (PARTS=stall,regions; FORCE=1; SMOKE=1)
 	@$(FIGURES)/figures -bin $(FIGURES) -parts '$(PARTS)' $(if $(FORCE),-force) $(if $(SMOKE),-smoke $(FIGURES)/smoke)
 
 # Without Git's stamp, the binary stays the same when results are written or committed, so that make figures can resume.
-figures-build: deps ## build Holdfast, etcd and the benchmarks for make figures
+figures-build: deps $(FIGURES_BASELINE) ## build Holdfast, 0.5.0, etcd and the benchmarks for make figures
 	@$(GO) build -buildvcs=false -ldflags '$(LDFLAGS)' -o $(FIGURES)/ ./cmd/holdfast ./test/figures ./test/snapshots ./test/overload
 	@cd test/bench && $(GO) build -buildvcs=false -ldflags '-s -w' -tags peers -o $(FIGURES)/ . ./discovery ./peaks ./etcdpeer
+	@$(if $(FIGURES_BASELINE),ln -sf $(FIGURES_BASELINE) $(FIGURES)/baseline)
 
 figures-render: ## write the figures of performance.md, benchmarks.md and README.md from the saved runs
 	@$(GO) run ./test/figures -render

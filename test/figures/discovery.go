@@ -60,26 +60,42 @@ func discoveryStep() step {
 
 const discoverySmoke = "-size 100 -duration 100ms -limit 1s"
 
-// args selects the workloads of the rows.
-func (rows discoveryTable) args() string {
+// A rival is what the benchmark compares Holdfast with. Its value is the name in the benchmark's report.
+type rival string
+
+const (
+	noRival       rival = ""
+	consulRival   rival = "consul"
+	baselineRival rival = "baseline"
+)
+
+// args selects the workloads of the rows, for Holdfast and Consul.
+func (rows discoveryTable) args() string { return rows.argsWith(consulRival) }
+
+func (rows discoveryTable) argsWith(other rival) string {
+	systems := map[rival]string{noRival: "-systems holdfast ", consulRival: "-systems holdfast,consul "}[other] // -baseline selects both
 	var workloads []string
 	for _, row := range rows {
 		workloads = append(workloads, row.workload)
 	}
-	return "-systems holdfast,consul -limit 1m -workloads " + strings.Join(slices.Compact(workloads), ",")
+	return systems + "-limit 1m -workloads " + strings.Join(slices.Compact(workloads), ",")
 }
 
 var discoverySizes = []string{"nodes", "watchers", "large_service", "medium_service"}
 
-func (rows discoveryTable) parse(output []byte) (runs []run, err error) {
+func (rows discoveryTable) parse(output []byte) ([]run, error) {
+	return rows.parseWith(consulRival, output)
+}
+
+func (rows discoveryTable) parseWith(other rival, output []byte) (runs []run, err error) {
 	var report struct {
 		Versions  map[string]string
 		Size      map[string]float64
 		Workloads []struct {
 			Name string
 			Rows []struct {
-				Name             string
-				Holdfast, Consul struct{ Runs []float64 }
+				Name                       string
+				Holdfast, Consul, Baseline struct{ Runs []float64 }
 			}
 			Problems map[string]struct{ Errors, Elections int }
 		}
@@ -87,7 +103,7 @@ func (rows discoveryTable) parse(output []byte) (runs []run, err error) {
 	if err := json.Unmarshal(output, &report); err != nil {
 		return nil, err
 	}
-	compared := false
+	compared := other == noRival
 	for _, w := range report.Workloads {
 		trouble := func(system string) string {
 			if p := w.Problems[system]; p.Errors+p.Elections > 0 {
@@ -100,12 +116,14 @@ func (rows discoveryTable) parse(output []byte) (runs []run, err error) {
 			if i < 0 {
 				continue
 			}
+			theirs := map[rival][]float64{consulRival: row.Consul.Runs, baselineRival: row.Baseline.Runs}[other]
 			for n, value := range row.Holdfast.Runs {
 				if n == len(runs) {
-					runs = append(runs, run{Peer: strings.Replace(report.Versions["consul"], " v", " ", 1)})
+					runs = append(runs, run{Peer: strings.Replace(report.Versions[string(other)], " v", " ", 1)})
 				}
-				if runs[n].set(rows[i].name(), holdfast, value, trouble(holdfast)); n < len(row.Consul.Runs) {
-					runs[n].set(rows[i].name(), peer, row.Consul.Runs[n], trouble("consul"))
+				runs[n].set(rows[i].name(), holdfast, value, trouble(holdfast))
+				if n < len(theirs) {
+					runs[n].set(rows[i].name(), peer, theirs[n], trouble(string(other)))
 					compared = true
 				}
 			}

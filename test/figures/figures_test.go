@@ -42,7 +42,7 @@ func TestCommittedRunsAreAcceptable(t *testing.T) {
 			t.Errorf("%s: error %v, from smoke mode: %t", p.name, err, rec.Smoke)
 		}
 		for _, st := range p.steps {
-			if n := len(rec.Steps[st.name]); !st.isCheck && st.runs < minRuns || n > 0 && n < st.runs {
+			if n := len(rec.Steps[st.name]); !st.isCheck && !st.isSingle && st.runs < minRuns || n > 0 && n < st.runs {
 				t.Errorf("%s, %s: %d of %d runs, and a median needs %d", p.name, st.name, n, st.runs, minRuns)
 			}
 			for _, r := range rec.Steps[st.name] {
@@ -200,6 +200,30 @@ func TestLoopbackLimitIsTheMinimalProgram(t *testing.T) {
 	}
 	page := renderLoopback(record{Steps: map[string][]run{allCells: runs}})
 	for _, want := range []string{"one client | 0.8 ms | 1.6 ms | 0.5× | 0.4 ms |", "64 clients | – | – | – | 50,000 |"} {
+		if !strings.Contains(page, want) {
+			t.Errorf("want %q in\n%s", want, page)
+		}
+	}
+}
+
+func TestCostsNameTheirPeers(t *testing.T) {
+	const output = `{"versions": {"consul": "Consul v1.21.4", "baseline": "holdfast 0.5.0-dev"}, "workloads": [
+		{"name": "keywatch/restart", "rows": [{"name": "elections", "holdfast": {"runs": [1]}}]},
+		{"name": "keywatch/change", "rows": [{"name": "server CPU while they wait", "holdfast": {"runs": [100]}, "baseline": {"runs": [200]}}]},
+		{"name": "idle/cluster", "rows": [{"name": "servers: CPU", "holdfast": {"runs": [20]}, "consul": {"runs": [25]}}]}]}`
+	var rec record
+	for _, st := range costs.steps() {
+		runs, err := st.parse([]byte(output))
+		if missing := st.name == "keys"; errors.Is(err, errNoResult) != missing {
+			t.Errorf("%s: %v", st.name, err)
+		}
+		if st.hasBaseline == strings.Contains(st.args, "-systems") {
+			t.Errorf("%s: the benchmark needs either -baseline or -systems, and gets %q", st.name, st.args)
+		}
+		rec.add(st.name, runs, nil)
+	}
+	page := costs.render(rec)
+	for _, want := range []string{"elections | 1 | – | – | 1 |", "| 100 ms | 0.5.0: 200 ms | 0.5× | 1 |", "| 20 ms | Consul 1.21.4: 25 ms | 0.8× | 1 |"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("want %q in\n%s", want, page)
 		}

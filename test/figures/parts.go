@@ -34,6 +34,10 @@ type step struct {
 	countsTraffic bool
 	// isCheck is set if the benchmark passes or fails. It runs once.
 	isCheck bool
+	// isSingle is set if the benchmark takes too long for a median. It runs once, and its table says so.
+	isSingle bool
+	// hasBaseline is set if the peer is an earlier release.
+	hasBaseline bool
 	// reportsFailures is set if the benchmark exits with 1 after errors that its output describes.
 	reportsFailures bool
 	parse           func(output []byte) ([]run, error)
@@ -43,6 +47,8 @@ const (
 	benchProgram     = "bench"
 	discoveryProgram = "discovery"
 	peaksProgram     = "peaks"
+	// baselineProgram is the holdfast of an earlier release.
+	baselineProgram = "baseline"
 )
 
 // parts returns all parts, the most important first.
@@ -55,6 +61,7 @@ func parts() []part {
 		{"fleets", benchmarksPage, fleets.steps(), fleets.render},
 		{"restarts", benchmarksPage, restarts.steps(), restarts.render},
 		{"deployments", benchmarksPage, deployments.steps(), deployments.render},
+		{"costs", benchmarksPage, costs.steps(), costs.render},
 		{"zones", benchmarksPage, zoneSteps(), renderZones},
 		{"snapshots", benchmarksPage, []step{snapshotStep()}, renderSnapshots},
 		{"loopback", performancePage, []step{loopbackStep()}, renderLoopback},

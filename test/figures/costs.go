@@ -1,0 +1,96 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package main
+
+import (
+	"fmt"
+	"time"
+)
+
+// The part costs, from test/bench/discovery. It compares what a fleet, an idle cluster and a write cost with the release
+// that make figures-build chooses, or with Consul.
+
+// baselineName is that release. Its binary reports only a development version.
+const baselineName = "0.5.0"
+
+var costRestartRows = discoveryTable{
+	{"keywatch/restart", "time to the last watcher", "All servers restart with 0.25 CPUs each under 1,000 simulated nodes: time until all have a later change", millis, false},
+	{"keywatch/restart", "elections", "The same: elections", plain, false},
+	{"keywatch/restart", "new connections per node", "The same: connections per node", plain, false},
+	{"clients/restart", "time to the last watcher", "The same restart under 30 real client nodes: time until all have a later change", millis, false},
+	{"clients/restart", "elections", "The same: elections", plain, false},
+	{"clients/restart", "new connections per node", "The same: connections that the servers accept from each node", plain, false},
+	{"clients/restart", "of those, for gossip", "The same: those of them that are for gossip", plain, false},
+	{"clients/restart", "other connections per node", "The same: all other connections, per node", plain, false},
+}
+
+var costFleetRows = discoveryTable{
+	{"keywatch/change", "server CPU while they wait", "1,000 simulated nodes wait: CPU time of the servers per second", millis, false},
+	{"keywatch/change", "server CPU per waiting node", "The same: what each node adds to that", millis, false},
+	{"keywatch/change", "servers' memory for the fleet", "The same: additional memory of the servers", megabytes, false},
+}
+
+var costIdleRows = discoveryTable{
+	{"idle/cluster", "servers: CPU", "Three idle servers: CPU time per second", millis, false},
+	{"idle/cluster", "servers: wake-ups per second", "The same: wake-ups per second", plain, false},
+}
+
+var costKeyRows = discoveryTable{
+	{"keys/put", "CPU per request", "CPU time of the servers per write", millis, false},
+	{"keys/visible", "median time until it is visible", "Time until a follower's watch has a write", millis, false},
+	{"keys/failover", "time to the first write", "Time until a write after the leader is killed", millis, false},
+}
+
+// costTables are the steps of the part.
+type costTables []struct {
+	step  string
+	rows  discoveryTable
+	other rival
+	runs  int
+	takes time.Duration
+}
+
+// A cluster yields only one restart and one figure for a waiting fleet, and three clusters would triple the time.
+var costs = costTables{
+	{"restart", costRestartRows, noRival, 1, 80 * time.Second},
+	{"fleet", costFleetRows, baselineRival, 1, time.Minute},
+	{"idle", costIdleRows, consulRival, minRuns, 3 * time.Minute},
+	{"keys", costKeyRows, baselineRival, minRuns, 130 * time.Second},
+}
+
+func (tables costTables) steps() (steps []step) {
+	for _, t := range tables {
+		steps = append(steps, step{
+			name: t.step, program: discoveryProgram, runsFlag: "-runs", runs: t.runs, takes: t.takes,
+			args: t.rows.argsWith(t.other), smokeArgs: discoverySmoke,
+			isSingle: t.runs == 1, hasBaseline: t.other == baselineRival, countsTraffic: true, reportsFailures: true,
+			parse: func(output []byte) ([]run, error) { return t.rows.parseWith(t.other, output) },
+		})
+	}
+	return steps
+}
+
+func (tables costTables) render(rec record) string {
+	lines := table{{"workload", "measurement", "Holdfast", "peer", "ratio", "runs"}}
+	for _, t := range tables {
+		runs := rec.Steps[t.step]
+		if len(runs) == 0 {
+			continue
+		}
+		peerName := runs[0].Peer
+		if t.other == baselineRival {
+			peerName = baselineName
+		}
+		for _, row := range t.rows {
+			ours, theirs := seriesOf(runs, row.name(), holdfast), seriesOf(runs, row.name(), peer)
+			peerCell := theirs.cell(row.unit)
+			if len(theirs.values) > 0 {
+				peerCell = peerName + ": " + peerCell
+			}
+			ratio := ours.overUnpaired(theirs).cell(times)
+			lines = append(lines, []string{"`" + row.workload + "`", row.title, ours.cell(row.unit), peerCell, ratio, fmt.Sprint(len(runs))})
+		}
+	}
+	return lines.String()
+}
