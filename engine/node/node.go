@@ -129,6 +129,7 @@ func startOnce(ctx context.Context, cfg Config, front *frontend.Frontend, repair
 		front:  front,
 		quota:  admission.NewQuota(cfg.Limits.DataQuota, cfg.Logger),
 	}
+	front.FollowData(n.quota)
 	n.backups = n.newBackups()
 	n.timeline = n.newTimeline()
 	for _, e := range repairs {

@@ -29,6 +29,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/memlimit"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/watcher"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/cpus"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
@@ -149,6 +150,7 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	defer endPacing()
 	memory := memoryOf(c.Spec, memlimit.Detect(os.DirFS("/")))
 	addSpareProcessors(env)
+	cpus.StartMeter()
 	go paceCollector(pacing, env, memory.Bytes)
 	go releaseWhenIdle(pacing)
 

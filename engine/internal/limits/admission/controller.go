@@ -52,6 +52,7 @@ type Controller struct {
 	refused *budget.Ledger
 	shares  shares
 	gate    *cpugate.Gate
+	writes  writeActivity
 
 	rates          rateLimiter
 	queue, results writeQueue
@@ -62,6 +63,7 @@ func NewController(l Limits, maxWait time.Duration, log hclog.Logger) *Controlle
 	c := &Controller{limits: l, journal: newJournal(log), queue: writeQueue{maxWait: maxWait}}
 	queued := telemetry.Process().Counter("read.queued")
 	c.gate = cpugate.New(cpus.Count(), func() { queued.Add(1) })
+	c.gate.FollowQuota(cpus.ProcessMeter(), c.writes.count)
 	c.ledger = budget.New(l.budget(0), c.journal.record)
 	if l.MaxConns > 0 {
 		c.maxConns = c.ledger.NewCap(budget.CapOptions{Max: l.MaxConns, Full: Refusal{

@@ -55,6 +55,7 @@ func (c *Controller) Handler(next http.Handler, traitsOf routeattr.Lookup, ident
 			return
 		}
 		conn.holding.Load().CountRequest()
+		c.writes.note(r)
 		if refusal := c.limitRate(rates, r, x.client, node || traits.Has(routeattr.Renewal)); refusal != nil {
 			refusal.Respond(x)
 			return

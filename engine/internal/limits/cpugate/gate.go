@@ -11,7 +11,8 @@
 // hosts that share a token. The work of one host runs in the order of arrival.
 //
 // [Work] is for computations, and [Pass] for code that may also wait for the network. The gate estimates nothing, refuses
-// nothing, and leaves no turn unused while work waits, except for [Decode]. It starts no goroutines.
+// nothing, and leaves no turn unused while work waits, except for [Decode] and under a CPU quota (quota.go). It starts no
+// goroutines.
 package cpugate
 
 import (
@@ -60,9 +61,11 @@ type Gate struct {
 	mu struct {
 		sync.Mutex
 		queue   queue
-		running int              // Invariant: it equals width if work other than decoding waits.
+		running int              // Invariant: it equals width if work other than decoding waits, unless the gate rests.
 		started [kinds]list.List // of tickets, oldest first
 		used    time.Duration    // since the last yield
+		pacer   *pacer           // nil before FollowQuota
+		resting bool             // a timer will give out the free turns
 	}
 }
 
@@ -175,6 +178,7 @@ func (g *Gate) leave(t *ticket) {
 // stopLocked ends a turn.
 func (g *Gate) stopLocked(t *ticket) {
 	used := time.Since(t.since)
+	g.mu.pacer.charge(used)
 	g.mu.running--
 	g.mu.used += used
 	g.mu.queue.charge(t, used)
@@ -184,7 +188,7 @@ func (g *Gate) stopLocked(t *ticket) {
 func (g *Gate) dispatchLocked() {
 	for g.mu.running < g.width {
 		t := g.mu.queue.next(2*g.mu.started[decoding].Len() < g.width)
-		if t == nil {
+		if t == nil || g.restsLocked() {
 			return
 		}
 		if t.started == nil {

@@ -106,5 +106,5 @@ func Crowded(ctx context.Context, effort int) bool {
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	return g.mu.running == g.width && len(g.mu.queue.root.ready) > 0
+	return (g.mu.running == g.width || g.mu.resting) && len(g.mu.queue.root.ready) > 0
 }

@@ -186,6 +186,9 @@ func (f *Frontend) Budget() *budget.Ledger { return f.admit.Ledger() }
 // SetDataSize gives clients the memory that the node's data leaves.
 func (f *Frontend) SetDataSize(bytes int64) { f.admit.SetDataSize(bytes) }
 
+// FollowData lets admission see the writes that a server applies.
+func (f *Frontend) FollowData(data *admission.Quota) { f.admit.FollowData(data) }
+
 // Usage returns the meter of the node's clients and key prefixes.
 func (f *Frontend) Usage() *usage.Meter { return f.usage }
 
