@@ -94,6 +94,7 @@ type ticket struct {
 	waiting *list.Element // in its account
 	started *list.Element // in Gate.mu.started
 	since   time.Time     // the start of its turn
+	paced   pacedTurn
 }
 
 func newTicket(kind Kind, u urgency, client budget.Client) *ticket {
@@ -177,8 +178,7 @@ func (g *Gate) leave(t *ticket) {
 
 // stopLocked ends a turn.
 func (g *Gate) stopLocked(t *ticket) {
-	used := time.Since(t.since)
-	g.mu.pacer.charge(used)
+	used := g.mu.pacer.end(t.paced, time.Since(t.since))
 	g.mu.running--
 	g.mu.used += used
 	g.mu.queue.charge(t, used)
@@ -187,8 +187,15 @@ func (g *Gate) stopLocked(t *ticket) {
 // dispatchLocked gives out the free turns.
 func (g *Gate) dispatchLocked() {
 	for g.mu.running < g.width {
-		t := g.mu.queue.next(2*g.mu.started[decoding].Len() < g.width)
-		if t == nil || g.restsLocked() {
+		if len(g.mu.queue.root.ready) == 0 {
+			return
+		}
+		rests := g.restsLocked()
+		if rests && !g.mu.pacer.lends() {
+			return
+		}
+		t := g.mu.queue.next(eligible{decoding: 2*g.mu.started[decoding].Len() < g.width, backlog: !rests})
+		if t == nil {
 			return
 		}
 		if t.started == nil {
@@ -196,7 +203,7 @@ func (g *Gate) dispatchLocked() {
 		}
 		g.mu.queue.remove(t)
 		g.mu.running++
-		t.since = time.Now()
+		t.since, t.paced = time.Now(), g.mu.pacer.begin(rests)
 		t.granted <- g.yieldsLocked()
 	}
 }

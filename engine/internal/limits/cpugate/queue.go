@@ -142,11 +142,31 @@ func (q *queue) remove(t *ticket) {
 	}
 }
 
-// next returns the waiting ticket whose turn it is, or nil. It passes over decoding unless that is allowed.
-func (q *queue) next(mayDecode bool) *ticket {
+// eligible is which work may have the next turn.
+type eligible struct {
+	decoding bool
+	backlog  bool // also work without a head start
+}
+
+func (e eligible) includes(kind *account) bool {
+	return (e.decoding || kind.kind != decoding) && (e.backlog || kind.hasHeadStart())
+}
+
+// hasHeadStart reports whether the next ticket below an account belongs to a group or a host that has credit left.
+func (a *account) hasHeadStart() bool {
+	for ; len(a.ready) > 0; a = a.ready[0] {
+		if a.ready[0].used < a.clock {
+			return true
+		}
+	}
+	return false
+}
+
+// next returns the waiting ticket whose turn it is, or nil. It passes over the kinds whose next work is not eligible.
+func (q *queue) next(e eligible) *ticket {
 	var a *account
 	for _, kind := range q.root.ready {
-		if (mayDecode || kind.kind != decoding) && (a == nil || kind.precedes(a)) {
+		if e.includes(kind) && (a == nil || kind.precedes(a)) {
 			a = kind
 		}
 	}

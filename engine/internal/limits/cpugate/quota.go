@@ -18,7 +18,7 @@ const (
 	targetShare = 0.85
 	// minShare is the part of the quota that the gate's work gets even if other work would use all of it.
 	minShare = 0.2
-	// maxOwed limits the rest that keeps the work at minShare, because a turn also lasts while its thread is stopped.
+	// maxOwed limits the rest that keeps the work at minShare, so that neither a long turn nor a time with a larger share stops it.
 	maxOwed = 25 * slice
 	// writeMemory is for how long after a write the gate rests. Without writes, its work may use the whole quota.
 	writeMemory = time.Second
@@ -38,7 +38,7 @@ func (g *Gate) FollowQuota(meter Meter, writes func() uint64) {
 	g.mu.pacer = &pacer{meter: meter, writes: writes}
 }
 
-// restsLocked reports whether the next turn has to wait for the quota. If so, a timer gives it out.
+// restsLocked reports whether the backlog has to wait for the quota. If so, a timer gives out the next turn.
 func (g *Gate) restsLocked() bool {
 	if g.mu.resting {
 		return true
@@ -117,13 +117,43 @@ func (p *pacer) observe(s sample) {
 	p.balance = min(max(p.balance, -s.quota.Time), s.quota.Time)
 }
 
-// charge records a turn that has just ended.
-func (p *pacer) charge(turn time.Duration) {
+// lends reports whether work with a head start may have a turn during a rest. It borrows up to credit from the backlog's minShare,
+// so a short read does not wait for the debt of a flood, and a crowd of new clients cannot prevent rests.
+func (p *pacer) lends() bool { return time.Until(p.due) < p.atMinShare(credit) }
+
+// atMinShare returns the time in which minShare provides some CPU time.
+func (p *pacer) atMinShare(used time.Duration) time.Duration {
+	return time.Duration(float64(used) / (minShare * p.last.quota.CPUs()))
+}
+
+// A pacedTurn is what a pacer knows about a turn. It is the zero value without a quota.
+type pacedTurn struct {
+	metered  bool
+	used     time.Duration // by the process, at the start
+	borrowed bool          // it started during a rest
+}
+
+// begin describes a turn that starts now.
+func (p *pacer) begin(borrowed bool) pacedTurn {
 	if p == nil || p.last.quota == (cpus.Quota{}) {
-		return
+		return pacedTurn{}
 	}
+	return pacedTurn{metered: true, used: p.meter.Used(), borrowed: borrowed}
+}
+
+// end records a turn that has just ended, and returns what its client is charged. That excludes the time for which the whole
+// process was stopped, because the client would then wait until every other one had used as much.
+func (p *pacer) end(t pacedTurn, length time.Duration) time.Duration {
+	if !t.metered || p.last.quota == (cpus.Quota{}) {
+		return length
+	}
+	used := min(length, p.meter.Used()-t.used)
 	now := time.Now()
-	owed := max(p.due.Sub(now), -turn)
-	owed += time.Duration(float64(turn) / (minShare * p.last.quota.CPUs()))
-	p.due = now.Add(min(owed, maxOwed))
+	owed := max(p.due.Sub(now), -used)
+	limit := max(owed, maxOwed)
+	if t.borrowed {
+		limit = p.atMinShare(credit) + maxOwed
+	}
+	p.due = now.Add(min(owed+p.atMinShare(used), limit))
+	return max(used, min(length, slice)) // a Pass that waited for the network has kept the turn from others
 }

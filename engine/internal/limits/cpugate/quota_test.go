@@ -12,6 +12,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/cpus"
 )
 
@@ -191,15 +192,54 @@ func TestLongTurnCausesNoLongRest(t *testing.T) {
 	})
 }
 
+// It fails if the pacer does not lend.
+func TestShortWorkOvertakesARest(t *testing.T) {
+	for name, other := range map[string]budget.Client{"token": client(2, 1), "host": client(1, 2)} {
+		synctest.Test(t, func(t *testing.T) {
+			p := newProcess(0.5, 0.5)
+			p.flood(t)
+			if took := timed(func() { p.compute(p.gate.For(t.Context(), other), 10) }); took > 11*slice {
+				t.Errorf("10 slices of another %s took %v", name, took)
+			}
+		})
+	}
+}
+
+// It fails if the pacer lends without a limit.
+func TestNewClientsDoNotPreventRests(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newProcess(0.5, 0)
+		var clients sync.WaitGroup
+		t.Cleanup(clients.Wait)
+		for token := range 500 {
+			clients.Go(func() { p.compute(p.gate.For(t.Context(), client(token, 1)), 10) })
+		}
+		time.Sleep(time.Second)
+		if got := p.gatedCPUs(20); math.Abs(got-0.5*targetShare) > 0.01 {
+			t.Errorf("they use %.3f CPUs", got)
+		}
+	})
+}
+
+// It fails if the pacer charges the length of the turn.
+func TestClientIsNotChargedWhileTheProcessIsStopped(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newProcess(0.5, 0)
+		ctx := p.gate.For(t.Context(), client(2, 1))
+		_ = compute(ctx, 1, 5*time.Second, nil) // it uses no CPU time
+		p.flood(t)
+		if took := timed(func() { p.compute(ctx, 10) }); took > 11*slice {
+			t.Errorf("its next 10 slices took %v", took)
+		}
+	})
+}
+
 // It fails if Crowded ignores a rest.
-func TestRestingGateKeepsItsOrder(t *testing.T) {
+func TestRestingGateIsCrowded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newProcess(0.5, 0)
 		p.flood(t)
 		ctx := p.gate.For(t.Context(), client(2, 1))
-		if took := timed(func() { p.compute(ctx, 10) }); took > period {
-			t.Errorf("another client's 10 slices took %v", took)
-		}
 		for range 20 {
 			time.Sleep(slice / 2)
 			synctest.Wait()
