@@ -82,6 +82,7 @@ func (r *Replica) checkSpace(cmd []byte) *forward.Reply {
 	case own == nil && majority.lasting:
 		return &forward.Reply{Outcome: forward.Refused, Text: majority.problem(r.name).String()}
 	}
+	r.armWatchdog()
 	return &forward.Reply{Outcome: forward.NotLeader} // the retry may find a successor with space, or a newer report
 }
 

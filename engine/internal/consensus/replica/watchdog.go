@@ -58,7 +58,7 @@ const (
 	armed
 )
 
-// armWatchdog reports that raft is about to write to its log. It does not block.
+// armWatchdog reports that raft is about to write to its log, or that a write waits for space. It does not block.
 func (r *Replica) armWatchdog() {
 	select {
 	case r.writing <- struct{}{}:
