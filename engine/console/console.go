@@ -95,6 +95,9 @@ func (c *Console) sample(was progress) {
 		case <-alignedtick.Next(fineStep):
 		}
 		now := time.Now()
+		if now.Sub(last) < fineStep/2 {
+			continue // a few writes in so short an interval would show as a peak
+		}
 		s := c.source.Stores()
 		if !c.sameStores(&s) {
 			continue // the columns would not match the earlier rows

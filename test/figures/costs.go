@@ -20,9 +20,9 @@ var costRestartRows = discoveryTable{
 	{"keywatch/restart", "new connections per node", "The same: connections per node", plain, false},
 	{"clients/restart", "time to the last watcher", "The same restart under 30 real client nodes: time until all have a later change", millis, false},
 	{"clients/restart", "elections", "The same: elections", plain, false},
-	{"clients/restart", "new connections per node", "The same: connections that the servers accept from each node", plain, false},
-	{"clients/restart", "of those, for gossip", "The same: those of them that are for gossip", plain, false},
-	{"clients/restart", "other connections per node", "The same: all other connections, per node", plain, false},
+	{"clients/restart", "new connections per node", "The same: all connections among servers and nodes, per node", plain, false},
+	{"clients/restart", "of those, for requests and views", "The same: those that servers accept for requests and views", plain, false},
+	{"clients/restart", "of those, for gossip", "The same: those that servers accept for gossip", plain, false},
 }
 
 var costFleetRows = discoveryTable{

@@ -45,9 +45,9 @@
 //     watch is repeated after 5 seconds. It counts all connections of the network namespace. Once the fleet has
 //     settled, all its nodes disconnect at once.
 //   - The clients workloads start real client nodes, three for every 1,000 of -size, which also gossip. clients/restart
-//     is like keywatch/restart, without the disconnection. For Holdfast, its new connections are those that the servers
-//     have accepted from client nodes, by the metric peer.accepted. The other connections are those that servers open, and
-//     those between client nodes. clients/dials counts the dials of the whole network namespace,
+//     is like keywatch/restart, without the disconnection. For Holdfast, it also reports which of all connections the
+//     servers have accepted from client nodes, by the metric peer.accepted. The others were refused, opened by servers, or
+//     made between client nodes. clients/dials counts the dials of the whole network namespace,
 //     a minute after two servers were killed, and subtracts those that the last server makes without client nodes.
 //   - In token/new, each token in use holds a watch at a real client node, and reads at the leader. Those reads are
 //     measured with and without a new token before them.

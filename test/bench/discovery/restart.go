@@ -25,7 +25,7 @@ var (
 	newConnections = figure{"new connections per node", count}
 	// These divide the connections of a fleet that gossips. The first is a part of newConnections.
 	gossipConnections = figure{"of those, for gossip", count}
-	otherConnections  = figure{"other connections per node", count}
+	relayConnections  = figure{"of those, for requests and views", count}
 )
 
 // restartQuota is the quota of a server, in CPUs. It is fixed, so that a lower idle cost does not make the restart harder.
@@ -68,10 +68,9 @@ func (t *trial) restartUnder(ctx context.Context, agents int, connect func(*keyF
 			return errors.Join(failed, err)
 		}
 		realNodes := agents == len(t.clients)
+		t.record(newConnections, (accepted-acceptedBefore)/float64(f.started))
 		if realNodes && failed == nil {
-			failed = t.recordByUse(ctx, accepted-acceptedBefore)
-		} else {
-			t.record(newConnections, (accepted-acceptedBefore)/float64(f.started))
+			failed = t.recordByUse(ctx)
 		}
 		term, err := t.term(ctx)
 		if err == nil {
@@ -87,9 +86,8 @@ func (t *trial) restartUnder(ctx context.Context, agents int, connect func(*keyF
 	})
 }
 
-// recordByUse divides all connections since the start of the servers into those that they have accepted from client nodes, and
-// the rest. If the servers do not count them, all are attributed to the client nodes.
-func (t *trial) recordByUse(ctx context.Context, all float64) error {
+// recordByUse records the connections that the servers have accepted from client nodes since their start, if they count them.
+func (t *trial) recordByUse(ctx context.Context) error {
 	var relay, gossip float64
 	for _, n := range t.servers {
 		err := t.root(n).send(ctx, http.MethodGet, "/v1/agent/metrics?format=prometheus", nil, func(r response) error {
@@ -103,12 +101,10 @@ func (t *trial) recordByUse(ctx context.Context, all float64) error {
 	}
 	nodes := float64(len(t.clients))
 	if relay == 0 {
-		t.record(newConnections, all/nodes)
 		return nil
 	}
-	t.record(newConnections, (relay+gossip)/nodes)
+	t.record(relayConnections, relay/nodes)
 	t.record(gossipConnections, gossip/nodes)
-	t.record(otherConnections, max(all-relay-gossip, 0)/nodes)
 	return nil
 }
 

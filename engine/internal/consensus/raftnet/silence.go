@@ -22,7 +22,7 @@ import (
 //  2. The follower waits for the longer of the leader's lease and its own, plus a margin for clocks. By then a leader that
 //     has lost its majority has stepped down anyway, so no leader is deposed that raft would have kept.
 //  3. Whatever raft's timeouts are, the follower neither votes nor campaigns while the leader's read lease may depend on it.
-//  4. Only time during which this process was running counts as silence.
+//  4. Only time during which this process was running counts as silence, apart from the start of a rest that a pause has prolonged.
 //  5. A closed connection does not count at all: the leader may still be serving reads.
 
 // errLeaseHeld means that a leader may be serving reads because this server acknowledged it.
@@ -76,11 +76,12 @@ type silence struct {
 }
 
 // advance accounts for a sleep that was planned to last for step. If it took much longer, the process was paused or starved,
-// and requests may be waiting in its sockets.
+// and requests may be waiting in its sockets. One interval of the sleep is then discarded with the excess, so that a late
+// follower loses no more after a rest than after an ordinary check.
 func (s *silence) advance(now, heard time.Time, step, tolerance time.Duration) {
 	slept := now.Sub(s.checked)
 	if slept > step+tolerance {
-		slept = 0
+		slept = max(0, step-2*tolerance)
 	}
 	if heard.After(s.checked) {
 		s.duration = 0
