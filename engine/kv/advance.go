@@ -55,6 +55,7 @@ func (t *txn) advance(f *frame, _ *Result) {
 	t.index = max(t.index, f.index) + 1
 	at := max(t.nextCatalogIndex(), f.index+1)
 	t.news().changed = at
+	t.changes.tables[tableNews] = true
 	for r := (wire.Reader{Rest: f.value}); len(r.Rest) > 0; {
 		key, lock := r.Bytes(), r.Uvarint()
 		if r.Failed {

@@ -4,8 +4,11 @@
 package kv
 
 import (
+	"context"
 	"errors"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
@@ -40,4 +43,25 @@ func TestAdvance(t *testing.T) {
 			t.Errorf("%+v: %v", c, err)
 		}
 	}
+}
+
+// A follower that has learned the leader's index of the catalog waits until its own has reached it.
+func TestAdvanceWakesCatalogQueries(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const theirs = 1_000_000
+		m := New()
+		apply(t, m, Command{Op: OpLevel, Index: LatestLevel()})
+		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
+		defer cancel()
+		woken := make(chan error, 1)
+		go func() {
+			_, err := m.Wait(ctx, Query{Kind: QueryCatalog}, theirs)
+			woken <- err
+		}()
+		synctest.Wait()
+		apply(t, m, Advance(theirs, nil))
+		if err := <-woken; err != nil {
+			t.Errorf("the index is %d, but the wait has ended with %v", m.Catalog().Index(Query{Kind: QueryCatalog}), err)
+		}
+	})
 }
