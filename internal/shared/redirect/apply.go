@@ -25,7 +25,7 @@ func (p Plan) Apply(ctx context.Context, limit time.Duration) (Result, error) {
 		return Result{}, err
 	}
 	return p.moveClients(ctx, limit, true, func(s socket) Protocol {
-		if s.remote.Addr() == source {
+		if sources.Contains(s.remote.Addr()) {
 			return ""
 		}
 		return p.protocolAt(s.local)

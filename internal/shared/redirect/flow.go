@@ -41,7 +41,7 @@ func (m machine) receives(listener, to netip.AddrPort) bool {
 // socket would keep such a flow alive forever.
 func (m machine) misroutes(f flow, r Route, redirected bool) bool {
 	switch {
-	case !f.udp || r.Protocol != DNS || f.from.Addr() == source || f.to.Addr() == source:
+	case !f.udp || r.Protocol != DNS || sources.Contains(f.from.Addr()) || sources.Contains(f.to.Addr()):
 		return false
 	case m.receives(r.Agent, f.to):
 		if redirected {

@@ -12,17 +12,30 @@
 package redirect
 
 import (
+	"math/rand/v2"
 	"net/netip"
 	"runtime"
 )
 
-var source = netip.AddrFrom4([4]byte{127, 0, 0, 85})
+// sources has several addresses, because an agent accepts only 200 connections from each by default.
+var sources = netip.MustParsePrefix("127.0.0.80/28")
 
-// Source returns the address from which a client node connects to the agent at an address. Connections from it are not
+// Sources returns the addresses from which a client node connects to the agent at an address. Connections from them are not
 // redirected. It is invalid if the system has no redirection, and the node may then use any address.
-func Source(agent netip.Addr) netip.Addr {
+func Sources(agent netip.Addr) netip.Prefix {
 	if runtime.GOOS != "linux" || !agent.Unmap().Is4() {
+		return netip.Prefix{}
+	}
+	return sources
+}
+
+// Source returns a random one of Sources, or the zero value.
+func Source(agent netip.Addr) netip.Addr {
+	all := Sources(agent)
+	if !all.IsValid() {
 		return netip.Addr{}
 	}
-	return source
+	ip := all.Addr().As4()
+	ip[3] += rand.N(byte(1) << (32 - all.Bits()))
+	return netip.AddrFrom4(ip)
 }

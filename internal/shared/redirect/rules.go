@@ -36,7 +36,7 @@ func (p Plan) ruleset() string {
 		type nat hook prerouting priority -101; policy accept;
 %s	}
 }
-`, p.Table, source, local.String(), remote.String())
+`, p.Table, sources, local.String(), remote.String())
 }
 
 // rules returns the lines that translate the route.

@@ -52,7 +52,7 @@ func listenersOf(agent netip.AddrPort, all []socket) (found []netip.AddrPort) {
 func direct(listeners []netip.AddrPort, all []socket) (found []socket) {
 	for _, s := range all {
 		accepted := slices.ContainsFunc(listeners, func(l netip.AddrPort) bool { return coversPort(l, s.local) })
-		if accepted && !s.listening && s.remote.Addr() != source {
+		if accepted && !s.listening && !sources.Contains(s.remote.Addr()) {
 			found = append(found, s)
 		}
 	}

@@ -75,9 +75,10 @@ func NewAgent(o options.ConsulAgent, token func() string, writesFrom []netip.Pre
 			return nil, fmt.Errorf("consul_agent.token_file: %w", err)
 		}
 	}
-	source := sourceFor(a.url.Host)
-	if source.IsValid() && len(writesFrom) > 0 && !slices.ContainsFunc(writesFrom, func(p netip.Prefix) bool { return p.Contains(source) }) {
-		a.obstacle = fmt.Sprintf("the node forwards writes from %s: add that address to http_config.allow_write_http_from of the agent and of the node", source)
+	sources := redirect.Sources(ipOf(a.url.Host))
+	hasSources := func(p netip.Prefix) bool { return p.Bits() <= sources.Bits() && p.Overlaps(sources) }
+	if sources.IsValid() && len(writesFrom) > 0 && !slices.ContainsFunc(writesFrom, hasSources) {
+		a.obstacle = fmt.Sprintf("the node forwards writes from %s: add that network to http_config.allow_write_http_from of the agent and of the node", sources)
 	}
 	if o.HTTPAddress != "" {
 		return a, nil
@@ -115,18 +116,15 @@ func tlsConfig(o options.ConsulAgent) (*tls.Config, error) {
 	return c, err
 }
 
-// sourceFor returns the address from which connections to host:port are not redirected, or the zero value.
-func sourceFor(address string) netip.Addr {
-	to, err := netip.ParseAddrPort(address)
-	if err != nil {
-		return netip.Addr{}
-	}
-	return redirect.Source(to.Addr())
+// ipOf returns the host of ip:port, or the zero value.
+func ipOf(address string) netip.Addr {
+	to, _ := netip.ParseAddrPort(address) // a name has no redirect
+	return to.Addr()
 }
 
 func dialer(network, address string) *net.Dialer {
 	d := &net.Dialer{Timeout: connectTimeout}
-	switch from := netip.AddrPortFrom(sourceFor(address), 0); {
+	switch from := netip.AddrPortFrom(redirect.Source(ipOf(address)), 0); {
 	case !from.IsValid():
 	case network == "udp":
 		d.LocalAddr = net.UDPAddrFromAddrPort(from)

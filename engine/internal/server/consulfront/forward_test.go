@@ -22,6 +22,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/redirect"
 )
 
 func TestForwardedRequest(t *testing.T) {
@@ -54,8 +55,22 @@ func TestForwardedRequest(t *testing.T) {
 	if d := cmp.Diff(want, got.Header); d != "" || got.RequestURI != target {
 		t.Errorf("the agent received %s with the headers (-want +got):\n%s", got.RequestURI, d)
 	}
-	if source := sourceFor(address); source.IsValid() && netip.MustParseAddrPort(got.RemoteAddr).Addr() != source {
-		t.Errorf("the node connected from %s, want %s", got.RemoteAddr, source)
+}
+
+func TestConnectionsAreSpreadOverTheSources(t *testing.T) {
+	const address, connections, agentLimit = "127.0.0.1:1", 1000, 200
+	sources := redirect.Sources(ipOf(address))
+	if !sources.IsValid() {
+		t.Skip("this system has no redirect")
+	}
+	from := map[netip.Addr]int{}
+	for range connections {
+		from[ipOf(dialer("tcp", address).LocalAddr.String())]++
+	}
+	for ip, n := range from {
+		if !sources.Contains(ip) || n > agentLimit {
+			t.Errorf("%d connections come from %s", n, ip)
+		}
 	}
 }
 
@@ -94,7 +109,8 @@ func TestCertificateIsNotLent(t *testing.T) {
 
 func TestAgentMustAllowWritesFromNode(t *testing.T) {
 	o := options.ConsulAgent{HTTPAddress: "127.0.0.1:1"}
-	for network, blocks := range map[string]bool{"127.0.0.0/8": false, "127.0.0.1/32": sourceFor(o.HTTPAddress).IsValid()} {
+	redirects := redirect.Sources(ipOf(o.HTTPAddress)).IsValid()
+	for network, blocks := range map[string]bool{"127.0.0.0/8": false, "127.0.0.1/32": redirects, "127.0.0.80/32": redirects} {
 		agent, err := NewAgent(o, nil, []netip.Prefix{netip.MustParsePrefix(network)})
 		if err != nil {
 			t.Fatal(err)
