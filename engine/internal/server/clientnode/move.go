@@ -46,6 +46,7 @@ func (c *Client) adoptServices() error {
 	switch {
 	case c.move != nil:
 		cfg.Agent, cfg.Transport, cfg.Token = c.agent.URL(), c.agent, c.agent.Token
+		cfg.MayBeFenced = c.move.MayBeFenced
 		c.wg.Go(func() { c.move.Run(c.ctx, consulagent.New(cfg), c.services) })
 	case o.DataDir != "" && !o.Running():
 		return consulfront.ImportOnce(c.ctx, c.cfg.Dir, consulagent.New(cfg).Import)

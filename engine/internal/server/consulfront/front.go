@@ -7,8 +7,8 @@
 // (http.go, dns.go). The node learns the phase from its servers (follow.go), and hands the machine's services from one cluster
 // to the other (handover.go). It keeps the phase and their owner in one file (file.go), so it needs no server to start.
 //
-// A write is sent again only after a refusal which shows that it had no effect. That only one cluster accepts writes is not up to
-// this package: the other one is fenced or closed.
+// A write is sent again only after a refusal which shows that it had no effect. The exception is a heartbeat, which follows its
+// check to the new owner. That only one cluster accepts writes is not up to this package: the other one is fenced or closed.
 package consulfront
 
 import (
@@ -60,6 +60,8 @@ type Front struct {
 		// agentWrites counts those in progress, and quiet is closed while there are none.
 		agentWrites int
 		quiet       chan struct{}
+		// edition grows with each one that the agent may have applied. It starts at 1.
+		edition uint64
 
 		// following means that the move is known to be current. poll ends the request that waits for the next one.
 		following bool
@@ -99,6 +101,7 @@ func New(cfg Config) (*Front, error) {
 	defer f.mu.Unlock()
 	f.mu.owner = stored.Owner
 	f.mu.imported = stored.Imported
+	f.mu.edition = 1
 	f.mu.step = newPeriod()
 	f.mu.quiet = make(chan struct{})
 	close(f.mu.quiet)
@@ -111,6 +114,12 @@ func New(cfg Config) (*Front, error) {
 
 // Mirrors reports whether the agent owns the machine's services, so that the node must not run their checks.
 func (f *Front) Mirrors() bool { return f.situation().owner == migrateproto.Consul }
+
+// MayBeFenced reports whether the phase is one in which Consul may refuse writes.
+func (f *Front) MayBeFenced() bool {
+	phase := f.situation().phase
+	return phase != migrateproto.NoMove && phase != migrateproto.Preparing
+}
 
 // Run follows the move until it is finalized or ctx is canceled. It has three goroutines: one reads the phase, one watches the
 // contact with the servers, and the caller's keeps the services.
@@ -179,7 +188,7 @@ func (f *Front) take(k kind) (r route, done func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	r = f.mu.routes[k]
-	if k != agentWrite || r.to == held {
+	if !k.changesServices() || r.to == held {
 		return r, func() {}
 	}
 	if f.mu.agentWrites == 0 {
@@ -199,10 +208,18 @@ func (f *Front) endAgentWrite(to destination) {
 	if to != toAgent {
 		return
 	}
+	f.mu.edition++
 	select {
 	case f.written <- struct{}{}:
 	default:
 	}
+}
+
+// edition identifies the writes that the agent has received. settled is false while one is in progress.
+func (f *Front) edition() (edition uint64, settled bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.mu.edition, f.mu.agentWrites == 0
 }
 
 // awaitAgentWrites returns when no write to the machine's services is in progress, or after a limit.

@@ -36,7 +36,7 @@ func TestSwitchAndReturn(t *testing.T) {
 		adopts := m.now().adopts
 		m.step(switched)
 		m.is(write, "200 node")
-		m.expect("opened", "passive false", "node applies 2")
+		m.expectInAnyOrder("opened", "passive false", "node applies 2")
 		pass(time.Minute)
 		if n := m.now().adopts - adopts; n != 1 {
 			m.t.Errorf("%d calls of Adopt since the switch, want the last one", n)
@@ -45,9 +45,9 @@ func TestSwitchAndReturn(t *testing.T) {
 		m.step(returning)
 		write = m.call("PUT", key, "3")
 		m.is(m.call("PUT", renewPath+"s", ""), "200 node")
-		pass(10 * time.Second)
+		pass(roundInterval + time.Second)
 		m.is(write, waiting)
-		m.expect("returned")
+		m.expect("returned", "returned")
 		m.step(preparing)
 		m.is(write, "200 agent")
 		m.expect("returned", "passive true", "agent applies 3")
@@ -95,7 +95,7 @@ func TestRefusedWriteIsAppliedOnce(t *testing.T) {
 		pass(time.Second)
 		m.is(write, "200 node")
 		m.is(read, "200 node")
-		m.expect("opened", "passive false", "node applies 1", "node applies 2")
+		m.expectInAnyOrder("opened", "passive false", "node applies 1", "node applies 2")
 	})
 }
 
@@ -173,7 +173,7 @@ func TestHangingAgentDoesNotBlockSwitch(t *testing.T) {
 		m.set(func(w *world) { w.hangs = true })
 		pass(roundInterval)
 		m.step(switched)
-		write := m.call("PUT", key, "1")
+		write := m.call("PUT", register, "1")
 		pass(handoverTime)
 		m.is(write, "200 node")
 
@@ -182,6 +182,62 @@ func TestHangingAgentDoesNotBlockSwitch(t *testing.T) {
 		m.is(write, waiting)
 		pass(returnPatience)
 		m.is(write, "200 agent")
+	})
+}
+
+func TestHeartbeatsFollowTheOwner(t *testing.T) {
+	const beat = "/v1/agent/check/pass/vault"
+	onMachine(t, func(m *machine) {
+		m.step(switching)
+		m.is(m.call("PUT", beat, ""), "200 agent")
+		m.set(func(w *world) {
+			w.onAgent = func(_ http.ResponseWriter, r *http.Request) { <-r.Context().Done() }
+		})
+		slow := m.call("PUT", beat, "")
+		m.is(slow, waiting)
+		m.step(switched)
+		m.is(slow, "200 node")
+		m.step(returning)
+		m.is(m.call("PUT", beat, ""), "200 node")
+	})
+}
+
+func TestTakeoverWaitsForASlowAgent(t *testing.T) {
+	const slow = 7 * time.Second
+	onMachine(t, func(m *machine) {
+		m.set(func(w *world) { w.adoptTime = slow })
+		maintenance := m.call("PUT", "/v1/agent/maintenance?wait="+slow.String(), "")
+		m.step(switched)
+		m.is(m.call("PUT", key, ""), "200 node")
+		pass(slow)
+		m.is(maintenance, "200 agent")
+		pass(slow - time.Second)
+		m.expect("opened")
+		pass(slow)
+		m.expect("passive false")
+	})
+}
+
+func TestNoTakeoverBeforeTheAgentWasRead(t *testing.T) {
+	onMachine(t, func(m *machine) {
+		m.stop()
+		m.set(func(w *world) { w.adoptErr = errors.New("unreadable") })
+		m.step(switched)
+		m.start()
+		registration := m.call("PUT", register, "")
+		m.is(m.call("PUT", key, ""), "200 node")
+		m.is(m.call("PUT", renewPath+"s", ""), "200 node")
+		m.is(m.call("GET", "/v1/agent/self", ""), "200 node")
+		pass(holdLimit / 2)
+		m.is(registration, waiting)
+		m.expect("opened")
+		reports := m.now().reports
+		if got := reports[len(reports)-1][migrateproto.MetaProblem]; got != "unreadable" {
+			m.t.Errorf("the reported problem is %q", got)
+		}
+		m.set(func(w *world) { w.adoptErr = nil })
+		pass(roundInterval)
+		m.is(registration, "200 node")
 	})
 }
 

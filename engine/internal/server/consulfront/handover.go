@@ -6,6 +6,7 @@ package consulfront
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"strings"
 	"time"
@@ -16,8 +17,8 @@ import (
 
 // Mirror copies the machine's services, checks and tokens between the agent and the node. Its errors are sentences for operators.
 type Mirror interface {
-	// Adopt makes the node's state that of the agent.
-	Adopt(context.Context) error
+	// Adopt makes the node's state that of the agent. If it has read the agent, an error is only about what it has left out.
+	Adopt(context.Context) (read bool, err error)
 	// Return is the reverse. It is idempotent.
 	Return(context.Context) error
 }
@@ -37,7 +38,7 @@ const (
 	// adoptTimeout limits an ordinary call of Adopt, and returnTimeout one of Return.
 	adoptTimeout  = 30 * time.Second
 	returnTimeout = time.Minute
-	// handoverTime limits each step of a handover for which all writes wait.
+	// handoverTime limits the steps that a handover can do without.
 	handoverTime = time.Second
 	// returnPatience is how long all writes wait for Return. It is below the shortest TTL of a session.
 	returnPatience = 3 * time.Second
@@ -46,6 +47,8 @@ const (
 	// maxProblemBytes is the limit of a value in a node's metadata.
 	maxProblemBytes = 512
 )
+
+var errAgentBusy = errors.New("the Consul agent has not completed a change of its services, for which this node waits before it takes them over: see the agent's log")
 
 // A keeper keeps the machine's services with the cluster that serves, the file current, and holdfast migrate informed. One
 // goroutine owns it, so Adopt and Return never overlap.
@@ -56,7 +59,7 @@ type keeper struct {
 
 	saved     record
 	adopted   bool   // the node has had the agent's state since its start
-	returned  uint64 // the revision of the last Returning in which Return has succeeded
+	edition   uint64 // of the agent when Adopt last read it, or 0
 	mirrorErr error  // of the last Adopt or Return
 	bypass    string
 	bypassDue time.Time
@@ -90,13 +93,13 @@ func (k *keeper) round(ctx context.Context, move migrateproto.Move, owner migrat
 	byConsul := move.Phase.ServedByConsul()
 	switch {
 	case byConsul && owner == migrateproto.Consul:
-		k.adopt(ctx)
+		k.adopt(ctx, adoptTimeout)
 	case byConsul:
 		k.giveBack(ctx, move)
 	case owner == migrateproto.Consul:
 		k.takeOver(ctx, move)
 	case move.Phase == migrateproto.Returning:
-		k.prepareReturn(ctx, move)
+		k.tryReturn(ctx) // in every round, because it also renews the agent's TTL checks, which get no heartbeats
 	default:
 		k.mirrorErr = nil
 	}
@@ -108,44 +111,52 @@ func (k *keeper) round(ctx context.Context, move migrateproto.Move, owner migrat
 	}
 }
 
-func (k *keeper) adopt(ctx context.Context) {
-	bounded, cancel := context.WithTimeout(ctx, adoptTimeout)
+func (k *keeper) adopt(ctx context.Context, limit time.Duration) {
+	bounded, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	err := k.mirror.Adopt(bounded)
-	if ctx.Err() == nil {
-		k.mirrorErr = err
-		k.adopted = k.adopted || err == nil
-	}
-}
-
-// takeOver makes the node the owner. The file says so before the node accepts a registration: after a crash, Adopt would remove that.
-func (k *keeper) takeOver(ctx context.Context, move migrateproto.Move) {
-	f := k.front
-	f.awaitAgentWrites(ctx, handoverTime)
-	bounded, cancel := context.WithTimeout(ctx, handoverTime)
-	defer cancel()
-	err := k.mirror.Adopt(bounded)
+	edition, _ := k.front.edition()
+	read, err := k.mirror.Adopt(bounded)
 	if ctx.Err() != nil {
 		return
 	}
-	if err != nil {
-		f.log.Warn("this node may lack the latest changes of the Consul agent's services", "error", err)
+	k.mirrorErr = err
+	k.adopted = k.adopted || err == nil
+	if read {
+		k.edition = edition
+	}
+}
+
+// current reports whether Adopt has read the agent since the last write to it.
+func (k *keeper) current() bool {
+	edition, settled := k.front.edition()
+	return settled && edition == k.edition
+}
+
+// takeOver makes the node the owner once it is current, because Return would remove from the agent what the node lacks. The file
+// says so before the node accepts a registration: after a crash, Adopt would remove that.
+func (k *keeper) takeOver(ctx context.Context, move migrateproto.Move) {
+	f := k.front
+	f.awaitAgentWrites(ctx, handoverTime)
+	limit := adoptTimeout // a fenced agent does not respond while it tries to update the catalog
+	if k.current() {
+		limit = handoverTime
+	}
+	k.adopt(ctx, limit)
+	if ctx.Err() != nil {
+		return
+	}
+	if !k.current() {
+		k.mirrorErr = cmp.Or(k.mirrorErr, errAgentBusy)
+		return
+	}
+	if k.mirrorErr != nil {
+		f.log.Warn("the last copy of the Consul agent's services has a problem", "error", k.mirrorErr)
 	}
 	k.mirrorErr = nil
 	k.save(move, migrateproto.Holdfast)
 	k.services.SetPassive(false)
 	f.update(func(s *situation) { s.owner = migrateproto.Holdfast })
 	f.log.Info("this node has taken over the services and checks of the Consul agent")
-}
-
-// prepareReturn updates the agent before Consul serves again. Its TTL checks have expired meanwhile, so DNS would omit their instances.
-func (k *keeper) prepareReturn(ctx context.Context, move migrateproto.Move) {
-	if k.returned == move.Revision {
-		return
-	}
-	if k.tryReturn(ctx) {
-		k.returned = move.Revision
-	}
 }
 
 // giveBack makes the agent the owner. The file says so only after Return has succeeded, so a crash cannot make Adopt remove a service.
@@ -163,6 +174,7 @@ func (k *keeper) giveBack(ctx context.Context, move migrateproto.Move) {
 		return
 	}
 	k.adopted = true
+	k.edition = 0
 	k.services.SetPassive(true)
 	k.save(move, migrateproto.Consul)
 	f.update(func(s *situation) {

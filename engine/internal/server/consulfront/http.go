@@ -102,7 +102,7 @@ type outcome int
 
 const (
 	answered outcome = iota // the client has a response
-	moved                   // a read was canceled, because it has another destination
+	moved                   // a read or a heartbeat was canceled, because it has another destination
 	deferred                // the request had no effect, and has to wait
 )
 
@@ -139,7 +139,7 @@ func (x *exchange) send(via route, to http.Handler) outcome {
 		}
 	}
 	draining := x.front.cfg.Draining
-	if isSafe(x.r.Method) {
+	if isSafe(x.r.Method) || x.kind == heartbeat && !x.streamed {
 		defer context.AfterFunc(via.ctx, move)()
 	}
 	if via.to == toAgent && admission.IsWatch(x.r) && draining.Err() == nil { // the node's own handlers return by themselves

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"net/http/httptest"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -23,6 +24,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // pipes is a listener in memory.
@@ -93,6 +95,7 @@ type world struct {
 	onAgent             http.HandlerFunc // replaces the agent's behavior
 	adoptErr, returnErr error
 	hangs               bool // in Adopt and Return
+	adoptTime           time.Duration
 	bypass              string
 
 	adopts  int
@@ -206,6 +209,13 @@ func (m *machine) expect(want ...string) {
 	}
 }
 
+func (m *machine) expectInAnyOrder(want ...string) {
+	m.t.Helper()
+	if d := cmp.Diff(slices.Sorted(slices.Values(want)), slices.Sorted(slices.Values(m.takeEvents()))); d != "" {
+		m.t.Errorf("events (-want +got):\n%s", d)
+	}
+}
+
 // RoundTrip imitates the Holdfast servers.
 func (m *machine) RoundTrip(r *http.Request) (*http.Response, error) {
 	after, _ := strconv.ParseUint(r.URL.Query().Get("index"), 10, 64)
@@ -266,16 +276,19 @@ func (m *machine) serveAs(name string, w http.ResponseWriter, r *http.Request) {
 	_, _ = io.WriteString(w, name)
 }
 
-func (m *machine) Adopt(ctx context.Context) error {
+func (m *machine) Adopt(ctx context.Context) (read bool, err error) {
 	m.mu.Lock()
 	m.adopts++
 	w := m.world
 	m.mu.Unlock()
 	if w.hangs {
 		<-ctx.Done()
-		return ctx.Err()
+		return false, ctx.Err()
 	}
-	return w.adoptErr
+	if w.adoptTime > 0 && !retry.Sleep(ctx, w.adoptTime) {
+		return false, ctx.Err()
+	}
+	return w.adoptErr == nil, w.adoptErr
 }
 
 func (m *machine) Return(ctx context.Context) error {

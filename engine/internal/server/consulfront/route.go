@@ -22,10 +22,13 @@ const (
 	renewal    // of a session
 	agentRead  // below agentPath, which has the machine's services and checks
 	agentWrite // likewise
+	heartbeat  // an agentWrite that sets the status of a TTL check, and may be repeated
 	kinds      // the number of kinds
 )
 
 func (k kind) isRead() bool { return k == read || k == agentRead }
+
+func (k kind) changesServices() bool { return k == agentWrite || k == heartbeat }
 
 // A destination is where a request goes.
 type destination int
@@ -66,9 +69,15 @@ func (s situation) route(k kind) destination {
 		return refused
 	case k == read:
 		return destinationOf(serving)
-	case k == agentRead:
+	case k == agentRead && serving == migrateproto.Consul:
 		return destinationOf(s.owner)
-	case s.owner != serving && (k == agentWrite || !s.returnFailed):
+	case k == agentRead:
+		return toNode
+	case k == heartbeat && (s.owner == serving || s.returnFailed): // the owner's TTL is running
+		return destinationOf(s.owner)
+	case s.owner != serving && k.changesServices():
+		return held
+	case s.owner != serving && serving == migrateproto.Consul && !s.returnFailed:
 		return held
 	case s.phase == migrateproto.Switching && s.pausing:
 		return held
@@ -102,8 +111,12 @@ var ownPaths = []string{
 }
 
 // isOwn reports whether the node serves a path in every phase.
-func isOwn(path string) bool {
-	return slices.ContainsFunc(ownPaths, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
+func isOwn(path string) bool { return hasPrefix(path, ownPaths) }
+
+var heartbeatPaths = []string{"/v1/agent/check/pass/", "/v1/agent/check/warn/", "/v1/agent/check/fail/", "/v1/agent/check/update/"}
+
+func hasPrefix(path string, prefixes []string) bool {
+	return slices.ContainsFunc(prefixes, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
 }
 
 // isSafe reports whether a request cannot have an effect, whatever its body.
@@ -119,6 +132,8 @@ func classify(method, path string, body []byte) kind {
 		return agentRead
 	case isSafe(method), path == txnPath && onlyReads(body):
 		return read
+	case hasPrefix(path, heartbeatPaths):
+		return heartbeat
 	case ofAgent:
 		return agentWrite
 	case strings.HasPrefix(path, renewPath):

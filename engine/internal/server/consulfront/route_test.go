@@ -22,24 +22,24 @@ const (
 )
 
 func TestRoute(t *testing.T) {
-	// The columns are read, write, renewal, agentRead and agentWrite.
+	// The columns are read, write, renewal, agentRead, agentWrite and heartbeat.
 	for name, c := range map[string]struct {
 		situation
 		want [kinds]destination
 	}{
-		"no move":              {situation{owner: consul}, [...]destination{toAgent, toAgent, toAgent, toAgent, toAgent}},
-		"preparing":            {situation{phase: preparing, owner: consul}, [...]destination{toAgent, toAgent, toAgent, toAgent, toAgent}},
-		"switching":            {situation{phase: switching, owner: consul, pausing: true}, [...]destination{toAgent, held, held, toAgent, held}},
-		"interrupted switch":   {situation{phase: switching, owner: consul}, [...]destination{toAgent, toAgent, toAgent, toAgent, toAgent}},
-		"missed switch":        {situation{phase: preparing, owner: consul, missed: true}, [...]destination{refused, toAgent, toAgent, refused, toAgent}},
-		"before the takeover":  {situation{phase: switched, owner: consul}, [...]destination{toNode, held, held, toAgent, held}},
-		"switched":             {situation{phase: switched, owner: holdfast}, [...]destination{toNode, toNode, toNode, toNode, toNode}},
-		"switched and cut off": {situation{phase: switched, owner: holdfast, missed: true}, [...]destination{toNode, toNode, toNode, toNode, toNode}},
-		"returning":            {situation{phase: returning, owner: holdfast}, [...]destination{toNode, held, toNode, toNode, held}},
-		"before the return":    {situation{phase: preparing, owner: holdfast}, [...]destination{toAgent, held, held, toNode, held}},
-		"failed return":        {situation{phase: preparing, owner: holdfast, returnFailed: true}, [...]destination{toAgent, toAgent, toAgent, toNode, held}},
-		"finalized, late":      {situation{phase: finalized, owner: consul}, [...]destination{toNode, held, held, toAgent, held}},
-		"finalized":            {situation{phase: finalized, owner: holdfast}, [...]destination{toNode, toNode, toNode, toNode, toNode}},
+		"no move":              {situation{owner: consul}, [...]destination{toAgent, toAgent, toAgent, toAgent, toAgent, toAgent}},
+		"preparing":            {situation{phase: preparing, owner: consul}, [...]destination{toAgent, toAgent, toAgent, toAgent, toAgent, toAgent}},
+		"switching":            {situation{phase: switching, owner: consul, pausing: true}, [...]destination{toAgent, held, held, toAgent, held, toAgent}},
+		"interrupted switch":   {situation{phase: switching, owner: consul}, [...]destination{toAgent, toAgent, toAgent, toAgent, toAgent, toAgent}},
+		"missed switch":        {situation{phase: preparing, owner: consul, missed: true}, [...]destination{refused, toAgent, toAgent, refused, toAgent, toAgent}},
+		"before the takeover":  {situation{phase: switched, owner: consul}, [...]destination{toNode, toNode, toNode, toNode, held, held}},
+		"switched":             {situation{phase: switched, owner: holdfast}, [...]destination{toNode, toNode, toNode, toNode, toNode, toNode}},
+		"switched and cut off": {situation{phase: switched, owner: holdfast, missed: true}, [...]destination{toNode, toNode, toNode, toNode, toNode, toNode}},
+		"returning":            {situation{phase: returning, owner: holdfast}, [...]destination{toNode, held, toNode, toNode, held, toNode}},
+		"before the return":    {situation{phase: preparing, owner: holdfast}, [...]destination{toAgent, held, held, toNode, held, held}},
+		"failed return":        {situation{phase: preparing, owner: holdfast, returnFailed: true}, [...]destination{toAgent, toAgent, toAgent, toNode, held, toNode}},
+		"finalized, late":      {situation{phase: finalized, owner: consul}, [...]destination{toNode, toNode, toNode, toNode, held, held}},
+		"finalized":            {situation{phase: finalized, owner: holdfast}, [...]destination{toNode, toNode, toNode, toNode, toNode, toNode}},
 	} {
 		var got [kinds]destination
 		for k := range kinds {
@@ -61,7 +61,9 @@ func TestClassify(t *testing.T) {
 		{"GET", "/v1/agent/services", "", agentRead},
 		{"DELETE", "/v1/kv/a", "", write},
 		{"PUT", "/v1/kv/a", `[{"KV":{"Verb":"get"}}]`, write},
-		{"PUT", "/v1/agent/check/pass/a", "", agentWrite},
+		{"PUT", "/v1/agent/check/pass/a", "", heartbeat},
+		{"PUT", "/v1/agent/check/update/a", "", heartbeat},
+		{"PUT", "/v1/agent/check/deregister/a", "", agentWrite},
 		{"PUT", "/v1/session/renew/a", "", renewal},
 		{"PUT", "/v1/session/create", "", write},
 		{"PUT", "/v1/txn", `[{"KV":{"Verb":"get-tree"},"Node":null},{"Check":{"verb":"get"}}]`, read},

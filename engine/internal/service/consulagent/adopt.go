@@ -11,6 +11,7 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
@@ -29,30 +30,66 @@ const (
 )
 
 // Adopt makes the node's services, checks, statuses, maintenance and tokens those of the agent. The node must be passive. The
-// error is a sentence for the operator; if it is about an entry, the others have been adopted. Adopt waits for the node's disk,
-// but not for the catalog.
-func (m *Mirror) Adopt(ctx context.Context) error { return m.inTurn(ctx, m.adopt) }
+// error is a sentence for the operator; if read is true, everything else has been adopted. Adopt waits for the node's disk, but
+// not for the catalog.
+//
+// While Consul may be fenced, Adopt reads the files of an agent that is stopped, and leaves the expiry of TTL checks to the node.
+func (m *Mirror) Adopt(ctx context.Context) (read bool, err error) {
+	err = m.inTurn(ctx, func(ctx context.Context) error {
+		if !m.cfg.Services.Passive() {
+			return localstate.ErrActive
+		}
+		tokensErr := m.adoptTokens()
+		r, err := m.adoptEntries(ctx)
+		if err != nil {
+			return cmp.Or(tokensErr, err)
+		}
+		read = true
+		return m.problemsOf(ctx, r, tokensErr)
+	})
+	return read, err
+}
 
-func (m *Mirror) adopt(ctx context.Context) error {
-	if !m.cfg.Services.Passive() {
-		return localstate.ErrActive
-	}
-	tokensErr := m.adoptTokens()
-	s, t, fresh, err := m.readSettled(ctx)
+// A reading is the agent's state in one round.
+type reading struct {
+	sources     *sources
+	translation *translation
+	fresh       map[key]bool // the entries that are in doubt only since the last read
+	stopped     error        // why only the agent's files were read, or nil
+}
+
+func (m *Mirror) adoptEntries(ctx context.Context) (reading, error) {
+	m.retryUndone(ctx)
+	r, err := m.readSettled(ctx)
 	if err != nil {
-		return cmp.Or(tokensErr, err)
+		return r, err
+	}
+	s, t := r.sources, r.translation
+	if r.stopped == nil {
+		m.undone.forgetChanged(s)
 	}
 	t.keep(s, func(k key) bool {
 		since, doubted := m.doubted[k]
 		return doubted && time.Since(since) < doubtFor
 	})
-	if err := m.cfg.Services.Mirror(ctx, t.entries); err != nil {
-		return fmt.Errorf("adopting the services of the Consul agent: %w", err)
+	m.undone.keep(s, t)
+	if m.mayBeFenced() {
+		t.ignoreExpiry(s)
 	}
+	if err := m.cfg.Services.Mirror(ctx, t.entries); err != nil {
+		return r, fmt.Errorf("adopting the services of the Consul agent: %w", err)
+	}
+	return r, nil
+}
 
+// problemsOf logs and summarizes what a round has left out.
+func (m *Mirror) problemsOf(ctx context.Context, r reading, tokensErr error) error {
+	s, t := r.sources, r.translation
 	var sentences []string
-	if tokensErr != nil {
-		sentences = append(sentences, tokensErr.Error())
+	for _, err := range []error{r.stopped, tokensErr} {
+		if err != nil {
+			sentences = append(sentences, err.Error())
+		}
 	}
 	ours, theirs := m.cfg.Services.Node(), m.agent.nodeName(ctx, s.listed, m.cfg.Token())
 	if theirs != "" && !localstate.SameID(ours, theirs) {
@@ -60,11 +97,11 @@ func (m *Mirror) adopt(ctx context.Context) error {
 	}
 	m.reportForbidden(ctx, t)
 	for _, p := range t.problems {
-		if !fresh[p.about] {
+		if !r.fresh[p.about] {
 			sentences = append(sentences, p.text)
 		}
 	}
-	sentences = append(sentences, m.remainingRefusals(s)...)
+	sentences = append(sentences, m.undone.sentences()...)
 	m.logNew(sentences)
 	return summarize(sentences)
 }
@@ -81,17 +118,22 @@ func (m *Mirror) adoptTokens() error {
 	return nil
 }
 
-// readSettled reads until the sources disagree about nothing new. fresh has the entries that are in doubt only since the last read.
-func (m *Mirror) readSettled(ctx context.Context) (s *sources, t *translation, fresh map[key]bool, err error) {
+// readSettled reads until the sources disagree about nothing new.
+func (m *Mirror) readSettled(ctx context.Context) (reading, error) {
 	for reads := 1; ; reads++ {
-		s, err = m.read(ctx)
-		if err != nil {
-			return nil, nil, nil, err
+		var stopped error
+		s, err := m.read(ctx)
+		if errors.Is(err, syscall.ECONNREFUSED) && m.mayBeFenced() {
+			stopped = err
+			s, err = m.readStopped(ctx)
 		}
-		t = translate(s)
-		fresh = m.noteDoubts(t)
+		if err != nil {
+			return reading{}, err
+		}
+		t := translate(s)
+		fresh := m.noteDoubts(t)
 		if len(fresh) == 0 || reads == maxReads || !retry.Sleep(ctx, rereadAfter) {
-			return s, t, fresh, nil
+			return reading{s, t, fresh, stopped}, nil
 		}
 	}
 }

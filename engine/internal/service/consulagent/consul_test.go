@@ -180,7 +180,10 @@ func (c *consul) node(observe func(*http.Request)) *node {
 // awaitState waits for the agent's alias check, which it updates in the background.
 func (c *consul) awaitState(n *node, want string) {
 	c.t.Helper()
-	wait.Until(50*time.Millisecond, 20*time.Second, func() bool { return n.Adopt(c.t.Context()) == nil && n.state() == want })
+	wait.Until(50*time.Millisecond, 20*time.Second, func() bool {
+		_, err := n.Adopt(c.t.Context())
+		return err == nil && n.state() == want
+	})
 	n.wantProblem("")
 	n.wantState(want)
 }
@@ -218,6 +221,7 @@ func TestRoundTrip(t *testing.T) {
 		for i, id := range ids {
 			ids[i] = "check/update/" + id
 		}
+		ids = append(ids, "maintenance")
 		if !slices.Equal(writes, ids) {
 			t.Errorf("with equal entries, Return sent %q, want %q", writes, ids)
 		}
@@ -269,7 +273,7 @@ func TestRoundTrip(t *testing.T) {
 
 	must(t, n.Return(ctx))
 	n.wantProblem(`refused to take back the state of the service "denied" (403`)
-	n.wantState("configured new web/1 _service_maintenance:configured=critical disk=warning h2=passing h2c=passing http=passing own=passing " +
+	n.wantState("configured denied new web/1 _service_maintenance:configured=critical disk=warning h2=passing h2c=passing http=passing own=passing " +
 		"script=passing service:configured=passing service:new=passing tcp=warning ttl=critical udp=passing")
 	if web := n.entries().Services["web/1"]; web.Definition.Port != 90 || web.Token != checkToken {
 		t.Errorf("the changed service has the port %d, or its former token", web.Definition.Port)

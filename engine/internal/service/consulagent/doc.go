@@ -18,4 +18,6 @@
 // # Limits
 //
 // Tokens that were set through the agent's API are visible only with acl.enable_token_persistence.
+//
+// The entries that the agent has refused to take back (backlog.go) are kept only until the node restarts.
 package consulagent

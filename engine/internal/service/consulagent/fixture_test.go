@@ -148,7 +148,7 @@ func (n *node) wantNoSecret(text string) {
 // wantProblem runs a round. The empty string stands for no problem.
 func (n *node) wantProblem(part string) {
 	n.t.Helper()
-	err := n.Adopt(n.t.Context())
+	_, err := n.Adopt(n.t.Context())
 	if (err == nil) != (part == "") || !strings.Contains(fmt.Sprint(err), part) {
 		n.t.Errorf("Adopt returned %v, want %q", err, part)
 	}

@@ -4,6 +4,7 @@
 package consulagent
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"net/http"
@@ -24,8 +25,10 @@ type Config struct {
 	Agent     *url.URL
 	Transport http.RoundTripper
 	// Token returns the secret with which the agent is read. It is called after the agent's tokens have been adopted.
-	Token    func() string
-	Services *localstate.Agent
+	Token func() string
+	// MayBeFenced reports whether a switch or a way back is in progress, or Holdfast serves. nil stands for false.
+	MayBeFenced func() bool
+	Services    *localstate.Agent
 	// Tokens must have been started.
 	Tokens *acl.Config
 	Logger hclog.Logger
@@ -42,7 +45,7 @@ type Mirror struct {
 	doubted map[key]time.Time // since when the sources have disagreed about an entry
 	logged  map[string]bool   // the problems of the last round
 	failing map[key]time.Time // since when the agent has failed to take an entry back
-	refused map[key]refusal   // what the last Return has left undone
+	undone  backlog           // of the last Return
 }
 
 // New returns a Mirror. It does no I/O.
@@ -54,6 +57,8 @@ func New(cfg Config) *Mirror {
 		agent: client{base: cfg.Agent, transport: cfg.Transport},
 	}
 }
+
+func (m *Mirror) mayBeFenced() bool { return m.cfg.MayBeFenced != nil && m.cfg.MayBeFenced() }
 
 // inTurn calls do when no other call is in progress.
 func (m *Mirror) inTurn(ctx context.Context, do func(context.Context) error) error {
@@ -74,6 +79,23 @@ func (m *Mirror) read(ctx context.Context) (*sources, error) {
 		return nil, err
 	}
 	return m.readRest(ctx, listed)
+}
+
+// readStopped is read for an agent that is not running. A check without a stored result keeps the status that it has on the node.
+func (m *Mirror) readStopped(ctx context.Context) (*sources, error) {
+	s, err := m.readRest(ctx, listing{})
+	if err != nil {
+		return nil, err
+	}
+	results, err := m.dir.results(time.Now())
+	if err != nil {
+		return nil, err
+	}
+	for id, c := range s.current.Checks {
+		results[id] = cmp.Or(results[id], &storedResult{Status: c.Status, Output: c.Output})
+	}
+	s.listed = listingOf(s, results)
+	return s, nil
 }
 
 // readRest completes the agent's listing with its files and the node's state.

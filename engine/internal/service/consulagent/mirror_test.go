@@ -16,6 +16,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -384,7 +385,7 @@ func TestReturnLeavesWhatWasNotAdopted(t *testing.T) {
 			a.checks[id] = c
 		}
 		must(t, n.Return(t.Context()))
-		if others := slices.DeleteFunc(a.writes, func(w string) bool { return strings.HasPrefix(w, "check/update/") }); len(others) > 0 {
+		if others := slices.DeleteFunc(a.writes, func(w string) bool { return strings.HasPrefix(w, "check/update/") }); !slices.Equal(others, []string{"maintenance"}) {
 			t.Errorf("Return sent %q", others)
 		}
 	})
@@ -400,8 +401,7 @@ func TestReturnFailures(t *testing.T) {
 		"a denial":       {status: http.StatusForbidden, body: "ACL not found"},
 		"a bad request":  {status: http.StatusBadRequest, body: "bad"},
 		"a script":       {status: http.StatusInternalServerError, body: "Scripts are disabled on this agent"},
-		"a server error": {status: http.StatusInternalServerError, body: "No cluster leader", transient: true},
-		"a rate limit":   {status: http.StatusTooManyRequests, body: "later", transient: true},
+		"a server error": {status: http.StatusInternalServerError, body: "unusable", transient: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -423,6 +423,129 @@ func TestReturnFailures(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestOutageIsNeverARefusal(t *testing.T) {
+	for body, status := range map[string]int{"No cluster leader": http.StatusInternalServerError, "later": http.StatusTooManyRequests} {
+		synctest.Test(t, func(t *testing.T) {
+			a := newFakeAgent(t)
+			n := a.node(nil)
+			n.wantProblem("")
+			n.register(`{"Name": "new"}`, serviceToken)
+			a.respond("service/register", status, body)
+			for range 3 {
+				if err := n.Return(t.Context()); err == nil {
+					t.Errorf("Return succeeded after %q", body)
+				}
+				time.Sleep(retryFor)
+			}
+		})
+	}
+}
+
+func TestRefusedServiceIsKeptAndSentAgain(t *testing.T) {
+	for name, tt := range map[string]struct {
+		denied     time.Duration
+		registered bool // by a client meanwhile
+		want       []string
+	}{
+		"an outdated token": {denied: time.Minute, want: []string{"service/register", "service/maintenance/new", "check/deregister/" + guardPrefix + "new"}},
+		"a lasting denial":  {denied: 2 * retryFor},
+		"a newer version":   {denied: time.Minute, registered: true, want: []string{"service/maintenance/new", "check/deregister/" + guardPrefix + "new"}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				a := newFakeAgent(t)
+				n := a.node(nil)
+				n.wantProblem("")
+				n.register(`{"Name": "new", "Check": {"TTL": "1h"}}`, serviceToken)
+				must(t, n.services.Maintain(t.Context(), "new", true, "", nil))
+				before := n.state()
+				a.respond("service/register", http.StatusForbidden, "Permission denied")
+				must(t, n.Return(t.Context()))
+				for range 4 {
+					time.Sleep(tt.denied / 4)
+					n.wantProblem("Permission denied")
+					n.wantState(before)
+				}
+				if tt.registered {
+					a.listService("new", "")
+					a.write("services/new", `{"Service": {"ID": "new", "Service": "new"}}`)
+				}
+				a.intercept, a.writes = nil, nil
+				time.Sleep(retryInterval)
+				_, err := n.Adopt(t.Context())
+				if !slices.Equal(a.writes, tt.want) || (err == nil) != (tt.want != nil) {
+					t.Errorf("Adopt sent %q and returned %v, want %q", a.writes, err, tt.want)
+				}
+			})
+		})
+	}
+}
+
+func TestReturnEndsWithAWriteThatChangesNothing(t *testing.T) {
+	a := newFakeAgent(t)
+	n := a.node(nil)
+	n.wantProblem("")
+	var last string
+	a.intercept = func(_ http.ResponseWriter, r *http.Request) (bool, error) {
+		last = r.URL.Path + " " + r.URL.Query().Get("enable")
+		return false, nil
+	}
+	for _, enabled := range []bool{true, false} {
+		must(t, n.services.Maintain(t.Context(), "", enabled, "", nil))
+		if !enabled {
+			delete(a.checks, localstate.MaintenanceID(""))
+		}
+		must(t, n.Return(t.Context()))
+		if want := fmt.Sprint("/v1/agent/maintenance ", enabled); last != want {
+			t.Errorf("the last request is %q, want %q", last, want)
+		}
+	}
+}
+
+func TestExpiryIsNotAdoptedFromAFencedAgent(t *testing.T) {
+	a := newFakeAgent(t)
+	n := a.node(nil)
+	n.wantProblem("")
+	for id, output := range map[string]string{"ttl": "TTL expired (last output before timeout follows): fine", "own": "failed"} {
+		c := a.checks[id]
+		c.Status, c.Output = api.HealthCritical, output
+		a.checks[id] = c
+	}
+	n.cfg.MayBeFenced = func() bool { return true }
+	n.wantProblem("")
+	failed := strings.Replace(sampleState, "own=passing", "own=critical", 1)
+	n.wantState(failed)
+	n.cfg.MayBeFenced = nil
+	n.wantProblem("")
+	n.wantState(strings.Replace(failed, "ttl=passing", "ttl=critical", 1))
+}
+
+func TestStoppedAgentIsReadFromItsFiles(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		a := newFakeAgent(t)
+		known, late := a.node(nil), a.node(nil)
+		known.wantProblem("")
+		for _, tt := range []struct {
+			err          error
+			fenced, read bool
+		}{{syscall.ECONNREFUSED, false, false}, {io.ErrUnexpectedEOF, true, false}, {syscall.ECONNREFUSED, true, true}} {
+			a.intercept = func(http.ResponseWriter, *http.Request) (bool, error) { return true, tt.err }
+			for _, n := range []*node{known, late} {
+				n.cfg.MayBeFenced = func() bool { return tt.fenced }
+				if read, err := n.Adopt(t.Context()); read != tt.read || err == nil {
+					t.Errorf("%+v: Adopt returned %v, %v", tt, read, err)
+				}
+			}
+		}
+		if got := known.entries().Checks["http"].Status; got != api.HealthPassing {
+			t.Errorf("a check that the node knew is %s", got)
+		}
+		if state := late.state(); !strings.HasPrefix(state, "configured resting web/1 _node_maintenance=critical _service_maintenance:resting=critical") {
+			t.Errorf("the node has %s", state)
+		}
+	})
 }
 
 func TestReturnWaitsForAnUnreachableAgent(t *testing.T) {

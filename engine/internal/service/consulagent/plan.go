@@ -74,6 +74,18 @@ func plan(s *sources, tokens nodeTokens) []step {
 	return append(p.steps, p.guards...)
 }
 
+// syncStep returns a write that changes nothing after the plan: it confirms the node's maintenance mode. The agent updates the
+// catalog after each write.
+func syncStep(s *sources, tokens nodeTokens) *step {
+	p := &planner{sources: s, tokens: tokens}
+	id := localstate.MaintenanceID("")
+	ours, enabled := s.current.Checks[id]
+	p.maintain(&servicedef.Check{CheckID: id, Notes: ours.Definition.Notes}, enabled)
+	st := &p.steps[0]
+	st.tokens = p.withFallbacks(tokens.agent, "")
+	return st
+}
+
 func put(path string, body any) request {
 	return request{method: http.MethodPut, path: "/v1/agent/" + path, body: body}
 }

@@ -18,36 +18,17 @@ import (
 )
 
 // failFor is how long the agent may respond to the write of an entry with a server error before that counts as a refusal. It uses
-// the same status for an outage of its servers and for some definitions that it will never accept.
+// that status for some definitions that it will never accept. An outage never counts.
 const failFor = 30 * time.Second
 
-// A refusal is an entry that the agent has not taken back.
-type refusal struct {
-	sentence string
-	state    entryState // of the agent's version at that time
-}
-
-// An entryState changes when an entry of the agent is registered or deregistered.
-type entryState struct {
-	listed  bool
-	service *storedService
-	check   *storedCheck
-}
-
-func stateOf(s *sources, k key) entryState {
-	if k.table == serviceTable {
-		_, listed := s.listed.services[k.id]
-		return entryState{listed: listed, service: s.stored.services[k.id]}
-	}
-	_, listed := s.listed.checks[k.id]
-	return entryState{listed: listed, check: s.stored.checks[k.id]}
-}
+// outages are parts of the agent's responses, in lower case, while it has no working server.
+var outages = []string{"no cluster leader", "no known consul servers", "no path to datacenter", "rpc error", "rate limit", "deadline", "timeout", "eof"}
 
 // Return makes the agent's registrations, statuses, maintenance and tokens those of the node, through the agent's API. After an
 // error, such as an unreachable agent, it must be repeated.
 //
-// A write that the agent refuses for good is not an error. It is logged and, unless it sets a token, Adopt reports it until the
-// agent's entry changes or the node restarts.
+// A write that the agent refuses is not an error, but is logged. Unless it sets a token, Adopt repeats it for retryFor, and keeps
+// and reports the entry until the agent's version changes or the node restarts.
 func (m *Mirror) Return(ctx context.Context) error { return m.inTurn(ctx, m.giveBack) }
 
 func (m *Mirror) giveBack(ctx context.Context) error {
@@ -59,34 +40,55 @@ func (m *Mirror) giveBack(ctx context.Context) error {
 		return err
 	}
 	configured, _ := m.cfg.Tokens.ServiceToken(true)
-	steps := plan(s, nodeTokens{configured: configured, agent: m.cfg.Tokens.Token(acl.TokenAgent)})
-	refused, err := m.execute(ctx, steps)
+	tokens := nodeTokens{configured: configured, agent: m.cfg.Tokens.Token(acl.TokenAgent)}
+	undone, refused, err := m.execute(ctx, plan(s, tokens))
 	if err != nil {
 		return err
 	}
-	if len(refused) > 0 { // other steps may have changed the entries
+	if err := m.makeSync(ctx, syncStep(s, tokens)); err != nil {
+		return err
+	}
+	if len(undone) > 0 { // other steps may have changed the entries
 		if s, err = m.read(ctx); err != nil {
 			return err
 		}
 	}
-	m.refused = map[key]refusal{}
 	for k, why := range refused {
-		m.cfg.Logger.Error("the Consul agent refuses to take back an entry", string(k.table), k.id, "error", why)
-		sentence := fmt.Sprintf("the Consul agent refused to take back the state of %v (%v): register or deregister it there, or restart this node to accept that", k, why)
-		m.refused[k] = refusal{sentence, stateOf(s, k)}
+		if m.undone.refused[k] == nil {
+			m.cfg.Logger.Error("the Consul agent refuses to take back an entry", string(k.table), k.id, "error", why)
+		}
 	}
-	m.warnOfOmissions(s.current)
+	m.undone = backlog{steps: undone, refused: refused, due: time.Now().Add(retryInterval), until: time.Now().Add(retryFor)}
+	m.undone.watch(s)
+	if !m.mayBeFenced() { // Return is repeated until then
+		m.warnOfOmissions(s.current)
+	}
 	return nil
 }
 
-// execute returns the entries that the agent refuses for good, and an error if the steps are worth repeating.
-func (m *Mirror) execute(ctx context.Context, steps []step) (refused map[key]error, failure error) {
+// makeSync makes the agent update the catalog with what it has accepted while Consul was fenced.
+func (m *Mirror) makeSync(ctx context.Context, st *step) error {
+	if m.mayBeFenced() { // it would only block the agent
+		return nil
+	}
+	err := m.send(ctx, st)
+	if statusOf(err) == 0 || isOutage(err) {
+		return err
+	}
+	m.cfg.Logger.Warn("Consul's catalog may be outdated until the agent's next synchronization", "error", err)
+	return nil
+}
+
+// execute returns the steps that have not succeeded, the entries that the agent refuses, and an error if that is too early to say.
+func (m *Mirror) execute(ctx context.Context, steps []step) (undone []step, refused map[key]error, failure error) {
 	refused = map[key]error{}
 	failing := map[key]time.Time{}
-	failed := func(k key) bool { return !failing[k].IsZero() }
+	stuck := map[key]bool{}
 	for i := range steps {
 		st := &steps[i]
-		if failed(st.about) || slices.ContainsFunc(st.needs, failed) {
+		if stuck[st.about] || slices.ContainsFunc(st.needs, func(k key) bool { return stuck[k] }) {
+			stuck[st.about] = true
+			undone = append(undone, *st)
 			continue
 		}
 		err := m.send(ctx, st)
@@ -94,25 +96,37 @@ func (m *Mirror) execute(ctx context.Context, steps []step) (refused map[key]err
 			continue
 		}
 		if statusOf(err) == 0 {
-			return nil, err
+			return append(undone, steps[i:]...), refused, err
 		}
-		since := cmp.Or(m.failing[st.about], time.Now())
-		if isFinal(err) || time.Since(since) >= failFor {
+		stuck[st.about] = true
+		undone = append(undone, *st)
+		since := time.Now()
+		if !isOutage(err) {
+			since = cmp.Or(m.failing[st.about], since)
+			failing[st.about] = since
+		}
+		if isRefusal(err) || time.Since(since) >= failFor {
 			refused[st.about] = err
 		} else {
 			failure = cmp.Or(failure, fmt.Errorf("the Consul agent fails to take back %v (%w): see its log", st.about, err))
 		}
-		failing[st.about] = since
-	}
-	if failure == nil {
-		clear(failing)
 	}
 	m.failing = failing
-	return refused, failure
+	return undone, refused, failure
 }
 
-// isFinal reports whether repeating a request that the agent has failed cannot help.
-func isFinal(err error) bool {
+// isOutage reports whether a response of the agent says nothing about the request.
+func isOutage(err error) bool {
+	status := statusOf(err)
+	if status != http.StatusInternalServerError {
+		return status > http.StatusInternalServerError || status == http.StatusTooManyRequests
+	}
+	text := strings.ToLower(err.Error())
+	return slices.ContainsFunc(outages, func(part string) bool { return strings.Contains(text, part) })
+}
+
+// isRefusal reports whether a response of the agent is a refusal at once.
+func isRefusal(err error) bool {
 	status := statusOf(err)
 	if status == http.StatusInternalServerError {
 		return strings.Contains(err.Error(), "Scripts are disabled")
@@ -171,17 +185,4 @@ func (m *Mirror) warnOfOmissions(ours localstate.Entries) {
 			m.cfg.Logger.Warn("the Consul agent runs a check without its PassingStatusCodes and WarningStatusCodes", "check", id)
 		}
 	}
-}
-
-// remainingRefusals forgets the refusals whose entries have changed in the agent, and returns the others.
-func (m *Mirror) remainingRefusals(s *sources) (sentences []string) {
-	for k, r := range m.refused {
-		if r.state == stateOf(s, k) {
-			sentences = append(sentences, r.sentence)
-		} else {
-			delete(m.refused, k)
-		}
-	}
-	slices.Sort(sentences)
-	return sentences
 }

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
@@ -225,6 +226,21 @@ func (t *translation) keep(s *sources, inDoubt func(key) bool) {
 		}
 	}
 	maps.DeleteFunc(t.entries.Checks, func(_ string, c localstate.CheckEntry) bool { return !t.hasOwner(c.Definition.ServiceID) })
+}
+
+// expiredOutput starts the output of a check whose TTL has passed.
+const expiredOutput = "TTL expired"
+
+// ignoreExpiry keeps the node's status of the checks that have expired in the agent. A fenced agent delays heartbeats, and gets
+// none during the handover. The node starts each TTL again when it takes over.
+func (t *translation) ignoreExpiry(s *sources) {
+	for id, c := range t.entries.Checks {
+		current, known := s.current.Checks[id]
+		if known && c.Definition.Kind() == servicedef.TTL && c.Status == api.HealthCritical && strings.HasPrefix(c.Output, expiredOutput) {
+			c.Status, c.Output = current.Status, current.Output
+			t.entries.Checks[id] = c
+		}
+	}
 }
 
 // listingOf returns what a stopped agent would list after a start. As in Consul, only TTL checks keep their results.
