@@ -30,6 +30,7 @@ func (c *Client) openMove() error {
 	c.move, err = consulfront.New(consulfront.Config{
 		Dir: c.cfg.Dir, Agent: c.agent, Servers: &ownRequests{relay: c.relay}, HasServer: c.servers.Ready,
 		Bypasses: func(ctx context.Context) string { return redirect.Bypasses(ctx, o) },
+		SetToken: c.cfg.Restrictions.ACL.SetToken,
 		Opened:   c.access.expireAll, Draining: c.front.Draining(), Logger: c.log.Named("move"),
 	})
 	if err != nil {

@@ -187,3 +187,20 @@ func TestUnusableAgent(t *testing.T) {
 		})
 	}
 }
+
+func TestAcceptedTokenIsCopied(t *testing.T) {
+	onMachine(t, func(m *machine) {
+		for _, status := range []int{http.StatusForbidden, http.StatusOK} {
+			m.set(func(w *world) {
+				w.onAgent = func(w http.ResponseWriter, r *http.Request) {
+					_, _ = io.Copy(io.Discard, r.Body)
+					w.WriteHeader(status)
+				}
+			})
+			m.call("PUT", tokenPath+"acl_agent_token", `{"Token": "secret"}`)
+			m.call("PUT", tokenPath+"default", `{"Token": "two\nlines"}`)
+			m.call("PUT", register, `{"Token": "other"}`)
+		}
+		m.expect("token agent secret")
+	})
+}

@@ -19,6 +19,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
@@ -34,6 +35,8 @@ type Config struct {
 	Bypasses func(context.Context) string
 	// Opened is called before Holdfast serves requests in place of Consul. It must not block.
 	Opened func()
+	// SetToken replaces one of the node's own tokens.
+	SetToken func(kind acl.TokenKind, secret string) error
 	// Draining is canceled when the node stops. Held writes and blocked queries end then.
 	Draining context.Context
 	Logger   hclog.Logger

@@ -154,6 +154,9 @@ func (x *exchange) send(via route, to http.Handler) outcome {
 	if !a.commit() {
 		return moved
 	}
+	if via.to == toAgent && x.kind == agentWrite && a.status == http.StatusOK {
+		x.front.copyToken(x.r.URL.Path, x.body)
+	}
 	return answered
 }
 

@@ -22,6 +22,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
@@ -127,7 +128,11 @@ func (m *machine) start() {
 		Dir: m.dir, Agent: agent, Servers: m, Draining: draining, Logger: hclog.NewNullLogger(),
 		HasServer: func() bool { return !m.now().cutOff },
 		Bypasses:  func(context.Context) string { return m.now().bypass },
-		Opened:    func() { m.note("opened") },
+		SetToken: func(kind acl.TokenKind, secret string) error {
+			m.note("token " + string(kind) + " " + secret)
+			return nil
+		},
+		Opened: func() { m.note("opened") },
 	})
 	if err != nil {
 		m.t.Fatal(err)
