@@ -4,6 +4,7 @@
 package clientnode
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
@@ -27,9 +28,12 @@ func (c *Client) openMove() error {
 	if err != nil {
 		return err
 	}
+	listeners := &consulfront.ListenerCheck{Agent: c.agent, Configured: o, Served: map[redirect.Protocol]bool{
+		redirect.HTTP: c.cfg.HTTPAddress != "", redirect.HTTPS: c.cfg.HTTPSAddress != "", redirect.DNS: c.cfg.DNSAddress != "",
+	}}
 	c.move, err = consulfront.New(consulfront.Config{
 		Dir: c.cfg.Dir, Agent: c.agent, Servers: &ownRequests{relay: c.relay}, HasServer: c.servers.Ready,
-		Bypasses: func(ctx context.Context) string { return redirect.Bypasses(ctx, o) },
+		Bypasses: func(ctx context.Context) string { return cmp.Or(listeners.Problem(ctx), redirect.Bypasses(ctx, o)) },
 		SetToken: c.cfg.Restrictions.ACL.SetToken,
 		Opened:   c.access.expireAll, Draining: c.front.Draining(), Logger: c.log.Named("move"),
 	})
