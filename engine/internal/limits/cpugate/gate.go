@@ -190,7 +190,7 @@ func (g *Gate) dispatchLocked() {
 		if len(g.mu.queue.root.ready) == 0 {
 			return
 		}
-		rests := g.restsLocked()
+		rests := g.restsLocked() && !g.mu.pacer.starves()
 		if rests && !g.mu.pacer.lends() {
 			return
 		}

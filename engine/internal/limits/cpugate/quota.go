@@ -71,6 +71,7 @@ type pacer struct {
 	written time.Time     // when a write was last noticed
 	balance time.Duration // Invariant: it is within the quota of one period, in either direction.
 	due     time.Time     // when the turns so far amount to minShare
+	served  time.Time     // when the last turn began or ended that the backlog could have had
 }
 
 // A sample is the state of the process at one time.
@@ -121,6 +122,9 @@ func (p *pacer) observe(s sample) {
 // so a short read does not wait for the debt of a flood, and a crowd of new clients cannot prevent rests.
 func (p *pacer) lends() bool { return time.Until(p.due) < p.atMinShare(credit) }
 
+// starves reports whether loans have prolonged a rest for so long that the backlog gets a turn regardless.
+func (p *pacer) starves() bool { return time.Since(p.served) > max(maxOwed, 2*p.atMinShare(slice)) }
+
 // atMinShare returns the time in which minShare provides some CPU time.
 func (p *pacer) atMinShare(used time.Duration) time.Duration {
 	return time.Duration(float64(used) / (minShare * p.last.quota.CPUs()))
@@ -138,6 +142,9 @@ func (p *pacer) begin(borrowed bool) pacedTurn {
 	if p == nil || p.last.quota == (cpus.Quota{}) {
 		return pacedTurn{}
 	}
+	if !borrowed {
+		p.served = time.Now()
+	}
 	return pacedTurn{metered: true, used: p.meter.Used(), borrowed: borrowed}
 }
 
@@ -149,10 +156,12 @@ func (p *pacer) end(t pacedTurn, length time.Duration) time.Duration {
 	}
 	used := min(length, p.meter.Used()-t.used)
 	now := time.Now()
-	owed := max(p.due.Sub(now), -used)
+	owed := max(p.due.Sub(now), -max(used, 2*slice)) // a rest lasts a whole slice, however short the turn was
 	limit := max(owed, maxOwed)
 	if t.borrowed {
 		limit = p.atMinShare(credit) + maxOwed
+	} else {
+		p.served = now
 	}
 	p.due = now.Add(min(owed+p.atMinShare(used), limit))
 	return max(used, min(length, slice)) // a Pass that waited for the network has kept the turn from others

@@ -249,3 +249,32 @@ func TestRestingGateIsCrowded(t *testing.T) {
 		}
 	})
 }
+
+// It fails without the pacer's starves.
+func TestLoansDoNotStopOtherKinds(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		p := newProcess(0.25, 0.25)
+		var clients sync.WaitGroup
+		t.Cleanup(clients.Wait)
+		var exported atomic.Int64
+		clients.Go(func() {
+			var pass Pass
+			defer pass.End()
+			for pass.Step(t.Context(), p.gate, Transfer, client(1, 1)) == nil {
+				time.Sleep(slice)
+				p.gated.Add(int64(slice))
+				exported.Add(1)
+			}
+		})
+		time.Sleep(5 * time.Second) // it has used its head start
+		for token := range 1000 {
+			clients.Go(func() { p.compute(p.gate.For(t.Context(), client(2+token, 1)), 10) })
+		}
+		time.Sleep(time.Second)
+		before := exported.Load()
+		time.Sleep(2 * time.Second)
+		if turns := exported.Load() - before; turns < 10 {
+			t.Errorf("an established client had %d turns in two seconds", turns)
+		}
+	})
+}
