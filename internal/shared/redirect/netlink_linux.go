@@ -7,6 +7,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"os"
+	"slices"
 	"syscall"
 
 	"golang.org/x/sys/unix"
@@ -35,7 +36,7 @@ func (n *netlink) request(kind, flags uint16, body []byte, visit func([]byte)) e
 	binary.NativeEndian.PutUint32(header, uint32(len(header)+len(body))) // requests are short
 	binary.NativeEndian.PutUint16(header[4:], kind)
 	binary.NativeEndian.PutUint16(header[6:], flags|unix.NLM_F_REQUEST)
-	if err := unix.Sendto(n.fd, append(header, body...), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
+	if err := unix.Sendto(n.fd, slices.Concat(header, body), 0, &unix.SockaddrNetlink{Family: unix.AF_NETLINK}); err != nil {
 		return err
 	}
 	for {

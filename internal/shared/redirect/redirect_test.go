@@ -46,8 +46,9 @@ func TestRoutes(t *testing.T) {
 
 func TestMayClose(t *testing.T) {
 	// ago returns a used connection, with the milliseconds since it last sent data, received data, and received an acknowledgment.
-	ago := func(sent, received, ack time.Duration) socket {
-		return socket{sent: 100, received: 100, sinceSent: sent * time.Millisecond, sinceReceived: received * time.Millisecond, sinceAck: ack * time.Millisecond}
+	ago := func(sent, received, ack int) socket {
+		ms := func(n int) time.Duration { return time.Duration(n) * time.Millisecond }
+		return socket{sent: 100, received: 100, sinceSent: ms(sent), sinceReceived: ms(received), sinceAck: ms(ack)}
 	}
 	unread, unanswered, unused := ago(5000, 6000, 5000), ago(5000, 5000, 5000), ago(5000, 5000, 5000)
 	unread.queued = 1
