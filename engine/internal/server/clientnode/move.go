@@ -28,8 +28,8 @@ func (c *Client) openMove() error {
 	if err != nil {
 		return err
 	}
-	listeners := &consulfront.ListenerCheck{Agent: c.agent, Configured: o, Served: map[redirect.Protocol]bool{
-		redirect.HTTP: c.cfg.HTTPAddress != "", redirect.HTTPS: c.cfg.HTTPSAddress != "", redirect.DNS: c.cfg.DNSAddress != "",
+	listeners := &consulfront.ListenerCheck{Agent: c.agent, Configured: o, Own: map[redirect.Protocol]string{
+		redirect.HTTP: c.cfg.HTTPAddress, redirect.HTTPS: c.cfg.HTTPSAddress, redirect.DNS: c.cfg.DNSAddress,
 	}}
 	c.move, err = consulfront.New(consulfront.Config{
 		Dir: c.cfg.Dir, Agent: c.agent, Servers: &ownRequests{relay: c.relay}, HasServer: c.servers.Ready,

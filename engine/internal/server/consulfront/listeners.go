@@ -21,6 +21,8 @@ const (
 	selfInterval = time.Minute
 	selfTimeout  = 2 * time.Second
 	maxSelfBytes = 8 << 20
+
+	defaultHTTPSPort = ":8501"
 )
 
 // agentListeners are addresses as the agent shows them, such as tcp://127.0.0.1:8500 or unix:///run/consul.sock.
@@ -30,8 +32,8 @@ type agentListeners struct{ HTTPAddrs, HTTPSAddrs, DNSAddrs []string }
 type ListenerCheck struct {
 	Agent      *Agent
 	Configured options.ConsulAgent
-	// Served has the node's protocols. They stand for the agent's while its configuration cannot be read.
-	Served map[redirect.Protocol]bool
+	// Own has the node's first address for each protocol. It suggests the agent's protocols while those cannot be read.
+	Own map[redirect.Protocol]string
 
 	known *agentListeners // nil until the agent has shown them
 	due   time.Time
@@ -56,9 +58,9 @@ func (c *ListenerCheck) Problem(ctx context.Context) string {
 		{redirect.DNS, c.Configured.DNSAddress, known.DNSAddrs},
 	} {
 		name := p.protocol.Name()
-		if c.known == nil && c.Served[p.protocol] && p.configured == "" {
-			return fmt.Sprintf("the node serves %s, but consul_agent.%s_address is not set: set it, or let the node's token read the agent (agent:read) "+
-				"if that does not serve %[1]s", name, p.protocol)
+		if c.known == nil && c.suggests(p.protocol) && p.configured == "" {
+			return fmt.Sprintf("the node serves %s, but consul_agent.%s_address is not set: set it, or set the node's ports.%[2]s to -1 "+
+				"if the agent does not serve %[1]s", name, p.protocol)
 		}
 		for _, listener := range p.listeners {
 			switch {
@@ -70,6 +72,12 @@ func (c *ListenerCheck) Problem(ctx context.Context) string {
 		}
 	}
 	return ""
+}
+
+// suggests reports whether the node was configured for a protocol. A node with certificates serves HTTPS by default, unlike an agent.
+func (c *ListenerCheck) suggests(p redirect.Protocol) bool {
+	address := c.Own[p]
+	return address != "" && (p != redirect.HTTPS || !strings.HasSuffix(address, defaultHTTPSPort))
 }
 
 // refresh keeps what is known unless the agent shows its configuration.

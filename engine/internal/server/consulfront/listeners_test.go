@@ -42,7 +42,8 @@ func TestListenerCheck(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			check := ListenerCheck{Agent: agent, Configured: o, Served: map[redirect.Protocol]bool{redirect.HTTP: true, redirect.DNS: true}}
+			own := map[redirect.Protocol]string{redirect.HTTP: "127.0.0.1:18500", redirect.HTTPS: "127.0.0.1:8501", redirect.DNS: "127.0.0.1:18600"}
+			check := ListenerCheck{Agent: agent, Configured: o, Own: own}
 			if got := check.Problem(t.Context()); (got == "") != (c.want == "") || !strings.Contains(got, c.want) {
 				t.Errorf("got %q, want %q", got, c.want)
 			}
