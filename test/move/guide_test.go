@@ -250,9 +250,9 @@ func (g *guide) finalize() {
 func (g *guide) replaceAgent(m *machine) {
 	g.t.Helper()
 	stop(m.consul)
-	m.run(g.quoted("holdfast redirect -undo"))
+	m.run(g.quoted("holdfast redirect -undo -config-dir /etc/holdfast.d"))
 	must(g.t, os.Remove(m.path(moveFile)))
-	m.write("/etc/holdfast.d/dns.hcl", "ports { dns = 8600 }")
+	m.write("/etc/holdfast.d/defaults.hcl", "ports { dns = 8600 }\n"+g.quoted(`client_addr = "127.0.0.1"`))
 	stop(m.holdfast)
 	g.startHoldfast(m)
 }
