@@ -57,6 +57,9 @@ type trial struct {
 // TestInterrupted causes faults in every phase. Each time, one cluster at most accepts writes, no acknowledged write is lost, no
 // lock has two holders, and the printed next step completes or reverts the move. Each trip begins and ends in the phase preparing.
 // They share a fleet, so the first one that cannot continue ends the test.
+//
+// Each check fails without its mechanism: if Holdfast accepts writes while returning, if the way back omits its copy, and if it
+// creates no stand-in sessions.
 func TestInterrupted(t *testing.T) {
 	require(t)
 	f := newFleet(t, 3)

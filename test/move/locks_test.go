@@ -146,13 +146,18 @@ type contender struct {
 	api     *endpoint
 	session string
 	holds   bool
+	// until is how long it relies on the lock.
+	until time.Time
 }
 
-// step renews the session, and tries to acquire the lock. A contender whose session is gone creates another one, but relies on
-// its lock for the rest of the TTL, like a holder that has not noticed yet.
+// step renews the session, and tries to acquire the lock. A holder whose session is gone relies on its lock for the rest of the
+// TTL, as if it had not noticed. Only then does it contend again, so that a lock that is freed too early goes to another.
 func (c *contender) step(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, 2*leaseTTL)
 	defer cancel()
+	if c.session == "" && time.Now().Before(c.until) {
+		return nil
+	}
 	if c.session == "" {
 		return c.createSession(ctx)
 	}
@@ -172,7 +177,8 @@ func (c *contender) step(ctx context.Context) error {
 		c.holds = acquired == "true"
 	}
 	if c.holds {
-		c.lease.rely(c.machine, sent.Add(leaseTTL))
+		c.until = sent.Add(leaseTTL)
+		c.lease.rely(c.machine, c.until)
 	}
 	return nil
 }
