@@ -50,9 +50,14 @@ var notRun = map[ref]string{
 	{guide("nomad"), "nomad setup consul"}:              "needs a Nomad cluster: consul.TestNomad",
 	{guide("migrate-from-consul"), "cp -r"}:             needsConsulNodes,
 	{guide("migrate-from-consul"), "holdfast validate"}: needsConsulNodes,
-	{guide("migrate-from-consul"), "consul leave"}:      needsConsulNodes,
 	{guide("migrate-from-consul"), "-server=false"}:     needsConsulNodes,
-	{guide("migrate-from-consul"), "consul agent"}:      needsConsulNodes,
+	{guide("migrate-from-consul"), "-prepare"}: needsFleet,
+	{guide("migrate-from-consul"), "holdfast redirect"}: needsFleet,
+	{guide("migrate-from-consul"), "-status"}: needsFleet,
+	{guide("migrate-from-consul"), "-switch
+"}: needsFleet,
+	{guide("migrate-from-consul"), "-switch -reverse"}: needsFleet,
+	{guide("migrate-from-consul"), "-finalize"}: needsFleet,
 	{console, "export-pkcs12"}:                          "needs root on a dedicated host: certs.TestExportPKCS12",
 	{guide("own-ca"), "tls authority"}:                  "the script auto_encrypt.txtar of the command line runs it",
 	{guide("tls"), "tls revoke web-7"}:                  "the script acl.txtar of the command line runs it",
@@ -68,6 +73,8 @@ const (
 const followedInEmulator = "needs Google Cloud: gce.TestGuide runs it in the emulator"
 
 const needsConsulNodes = "needs the machines of a Consul cluster: consul.TestMigrationGuide"
+
+const needsFleet = "needs root and the machines of a Consul cluster: move.TestMove"
 
 // omitted lists the commands that are skipped in blocks that otherwise run. It maps a command's prefix to the reason.
 var omitted = map[string]string{
