@@ -51,6 +51,17 @@ func CheckConsulPorts(a options.ConsulAgent, p Ports) *Error {
 // portShift moves a port out of the way of Consul's agent: 8500 becomes 18500.
 const portShift = 10000
 
+// Declared reverses Beside.
+func (p Ports) Declared(a options.ConsulAgent) Ports {
+	for _, port := range []*int{&p.HTTP, &p.HTTPS, &p.DNS} {
+		before := Ports{HTTP: *port - portShift}
+		if before.HTTP > 0 && before.Beside(a).HTTP == *port {
+			*port = before.HTTP
+		}
+	}
+	return p
+}
+
 // Beside returns the ports of a managed node in front of Consul's agent. Those that the agent has are replaced, and reach the node
 // through the redirect.
 func (p Ports) Beside(a options.ConsulAgent) Ports {

@@ -91,10 +91,15 @@ func (r Removal) Run(ctx context.Context) error {
 	if err := r.check(ctx, disks); err != nil {
 		return err
 	}
-	for _, unit := range []string{units.AgentUnit, units.EngineUnit} { // the agent first, or it would restart the engine
-		if err := r.stop(ctx, unit); err != nil {
-			return err
-		}
+	if err := r.stop(ctx, units.AgentUnit); err != nil { // first, or it would restart the engine
+		return err
+	}
+	// Consul's agent gets its clients back while the engine still serves them.
+	if err := takeover.Follow(ctx, r.Dir, units.ClientDir, options.ConsulAgent{}); err != nil {
+		r.Report("left: the redirect of the ports of Consul's agent, which now refuses connections until a reboot: " + problem.Of(err).Why)
+	}
+	if err := r.stop(ctx, units.EngineUnit); err != nil {
+		return err
 	}
 	held, err := r.lockAgentDir()
 	if err != nil {
@@ -105,9 +110,6 @@ func (r Removal) Run(ctx context.Context) error {
 		if err := r.release(ctx, d); err != nil {
 			return err
 		}
-	}
-	if err := takeover.Follow(ctx, r.Dir, units.ClientDir, options.ConsulAgent{}); err != nil {
-		r.Report("left: the redirect of the ports of Consul's agent, which now refuses connections until a reboot: " + problem.Of(err).Why)
 	}
 	if err := r.units(ctx, false); err != nil {
 		return err

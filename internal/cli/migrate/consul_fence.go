@@ -47,6 +47,8 @@ type FencedServer struct {
 	Fenced bool
 	// Err is why its state is unknown.
 	Err error
+	// ReloadErr is why it has not confirmed a reload.
+	ReloadErr error
 
 	client *client
 	self   agentSelf
@@ -85,11 +87,27 @@ func (f Fence) Gaps() string {
 		switch s := &f[i]; {
 		case s.Err != nil:
 			gaps = append(gaps, fmt.Sprintf("server %s cannot be checked (%v)", s.Node, s.Err))
+		case !s.Fenced && s.ReloadErr != nil:
+			gaps = append(gaps, fmt.Sprintf("server %s refuses the reload (%v)", s.Node, s.ReloadErr))
 		case !s.Fenced:
 			gaps = append(gaps, fmt.Sprintf("server %s is not fenced", s.Node))
 		}
 	}
 	return strings.Join(gaps, "; ")
+}
+
+// Remains describes why a Lift was incomplete, or returns "". A server that was unreachable from the start does not count.
+func (f Fence) Remains() string {
+	var remains []string
+	for i := range f {
+		switch s := &f[i]; {
+		case s.ReloadErr != nil:
+			remains = append(remains, fmt.Sprintf("server %s has not confirmed the reload (%v)", s.Node, s.ReloadErr))
+		case s.Fenced:
+			remains = append(remains, fmt.Sprintf("server %s is still fenced", s.Node))
+		}
+	}
+	return strings.Join(remains, "; ")
 }
 
 // at returns a client for one address.
@@ -169,8 +187,9 @@ func (s *FencedServer) refusesWrites(ctx context.Context) (bool, error) {
 func (s *FencedServer) reload(ctx context.Context) {
 	bounded, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
-	if _, err := s.client.do(bounded, request{method: http.MethodPut, path: "/v1/agent/reload"}, nil); err != nil {
-		s.Fenced, s.Err = false, fmt.Errorf("reloading it: %w", err)
+	_, s.ReloadErr = s.client.do(bounded, request{method: http.MethodPut, path: "/v1/agent/reload"}, nil)
+	if _, responded := errors.AsType[*api.Error](s.ReloadErr); s.ReloadErr != nil && !responded { // it may yet take effect
+		s.Fenced, s.Err = false, s.ReloadErr
 		return
 	}
 	for end := time.Now().Add(reloadDelay); ; {

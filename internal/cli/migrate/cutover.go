@@ -73,10 +73,10 @@ func (r *runner) reopenConsul(ctx context.Context) error {
 	}
 	r.progress("Reloading the servers of Consul to lift the fence")
 	fence, err = fleet.Lift(ctx)
-	if err != nil || !fence.Any() {
+	if err != nil || fence.Remains() == "" {
 		return err
 	}
-	return &agentapi.Error{What: refused, Why: "Consul is still fenced", Next: "Remove the fence from the configuration of each server of Consul, and run the command again."}
+	return &agentapi.Error{What: refused, Why: "Consul is still fenced: " + fence.Remains(), Next: "Remove the fence from the configuration of each server of Consul, and run the command again."}
 }
 
 // raiseIndex lets the changes in a Consul target wake the watchers that have an index of the source.

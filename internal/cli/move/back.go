@@ -14,6 +14,7 @@ import (
 
 // SwitchBack makes Consul serve the fleet.
 func (m *Mover) SwitchBack(ctx context.Context) error {
+	m.back = true
 	if err := m.require(migrateproto.Preparing, migrateproto.Switching, migrateproto.Switched, migrateproto.Returning); err != nil {
 		return err
 	}
@@ -88,8 +89,8 @@ func (m *Mover) lift(ctx context.Context) (migrate.Fence, error) {
 		}
 		return m.fleet.Lift(ctx)
 	})
-	if err == nil && fence.Any() {
-		err = refusal("a server of Consul is still fenced", removeFence+" Then run the command again.")
+	if err == nil && fence.Remains() != "" {
+		err = refusal("Consul is still fenced: "+fence.Remains(), removeFence+" Then run the command again.")
 	}
 	return fence, err
 }

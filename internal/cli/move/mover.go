@@ -54,6 +54,7 @@ type Mover struct {
 
 	move  migrateproto.Move // as this process last saw it
 	copy  *migrate.Copy     // nil until the clusters are compared
+	back  bool              // this process switches back
 	pause time.Duration     // of this process's switch
 }
 
@@ -160,7 +161,7 @@ func (m *Mover) consent() migrateproto.Consent {
 	o := &m.Copy
 	return migrateproto.Consent{
 		SkipUnsupported: o.SkipUnsupported, AllowWiderAccess: o.AllowWiderAccess, Overwrite: o.Overwrite, Prune: o.Prune,
-		LeaveBehind: strings.Join(m.LeaveBehind, ","),
+		LeaveBehind: strings.Join(m.LeaveBehind, ","), Back: m.back,
 	}
 }
 

@@ -46,11 +46,12 @@ func withConsent(command string, c *migrateproto.Consent) string {
 	if command != prepareCommand && command != switchCommand && command != backCommand {
 		return command
 	}
+	back := command == backCommand
 	for _, flag := range []struct {
 		name string
 		set  bool
 	}{{"skip-unsupported", c.SkipUnsupported}, {"allow-wider-access", c.AllowWiderAccess}, {"overwrite", c.Overwrite}, {"prune", c.Prune}} {
-		if flag.set {
+		if flag.set && c.Back == back {
 			command += " -" + flag.name
 		}
 	}

@@ -45,9 +45,10 @@ func TestAdvice(t *testing.T) {
 
 func TestTheNextCommandHasTheConsent(t *testing.T) {
 	t.Parallel()
-	consent := &migrateproto.Consent{SkipUnsupported: true, LeaveBehind: "a,it's $x"}
+	consent := &migrateproto.Consent{Back: true, SkipUnsupported: true, LeaveBehind: "a,it's $x"}
 	for command, want := range map[string]string{
 		backCommand:     `holdfast migrate -switch -reverse -skip-unsupported -leave-behind 'a,it'\''s $x'`,
+		switchCommand:   `holdfast migrate -switch -leave-behind 'a,it'\''s $x'`,
 		finalizeCommand: finalizeCommand,
 		"":              "",
 	} {

@@ -33,6 +33,9 @@ func TestPoolInFrontOfConsul(t *testing.T) {
 	if want := (agentapi.Ports{Server: 8300, HTTP: 18500, HTTPS: 8501, DNS: 18600}); s.Ports != want || s.ConsulAgent != d.Options.ConsulAgent {
 		t.Errorf("the node has %+v and %+v, want %+v", s.Ports, s.ConsulAgent, want)
 	}
+	if got := d.Platform("id", "", nil); got.Ports.Beside(got.ConsulAgent).Declared(got.ConsulAgent) != got.Ports {
+		t.Errorf("an import would not restore the ports %+v", got.Ports)
+	}
 	if got := d.Platform("id", "", nil); got.Ports.HTTP != 8500 || got.Ports.Beside(got.ConsulAgent).HTTP != 18500 {
 		t.Errorf("the platform gets %+v and %+v", got.Ports, got.ConsulAgent)
 	}

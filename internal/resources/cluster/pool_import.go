@@ -69,7 +69,7 @@ func (r *Pool) find(ctx context.Context, id string) (*importedCluster, spec.Loca
 	}
 	s := nodes[nodes.Names()[0]].Status.Spec
 	delete(s.NodeMeta, platform.PoolKey)
-	f := &importedCluster{id: found.ID, Cluster: spec.Cluster{Name: pool, Nodes: map[string]spec.Node{}, Options: s.Options, Ports: s.Ports,
+	f := &importedCluster{id: found.ID, Cluster: spec.Cluster{Name: pool, Nodes: map[string]spec.Node{}, Options: s.Options, Ports: s.Ports.Declared(s.ConsulAgent),
 		HTTPHosts: s.HTTPHosts, Log: s.Log, ServerRules: s.ServerRules, TLS: s.TLS, Provision: s.Provision}}
 	for name := range nodes {
 		f.Nodes[name] = spec.Node{Client: true}

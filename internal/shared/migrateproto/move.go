@@ -96,6 +96,8 @@ type Move struct {
 
 // Consent is what the operator has accepted with the flags of a step.
 type Consent struct {
+	// Back is the direction of the step. Only LeaveBehind also applies to the other, which copies other data.
+	Back             bool `json:"back,omitempty"`
 	SkipUnsupported  bool `json:"skip_unsupported,omitempty"`
 	AllowWiderAccess bool `json:"allow_wider_access,omitempty"`
 	Overwrite        bool `json:"overwrite,omitempty"`

@@ -7,9 +7,11 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -25,7 +27,7 @@ func (p Plan) CheckUndo(dir string) error {
 	if err != nil || !running {
 		return err
 	}
-	text, err := os.ReadFile(filepath.Join(dir, NodeFile))
+	text, err := readNodeFile(dir)
 	if errors.Is(err, fs.ErrNotExist) {
 		return nil // the node has never left the first phase
 	}
@@ -33,6 +35,26 @@ func (p Plan) CheckUndo(dir string) error {
 		return err
 	}
 	return checkServedByConsul(text)
+}
+
+// maxNodeFile is far above the size of a NodeFile.
+const maxNodeFile = 1 << 20
+
+// readNodeFile is careful, because root reads a file that the node's user can replace.
+func readNodeFile(dir string) ([]byte, error) {
+	f, err := os.OpenFile(filepath.Join(dir, NodeFile), os.O_RDONLY|syscall.O_NONBLOCK, 0)
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // it was only read
+	info, err := f.Stat()
+	if err != nil {
+		return nil, err
+	}
+	if !info.Mode().IsRegular() {
+		return nil, fmt.Errorf("%s is not a regular file", f.Name())
+	}
+	return io.ReadAll(io.LimitReader(f, maxNodeFile))
 }
 
 // checkServedByConsul decides by the content of NodeFile.

@@ -77,10 +77,11 @@ func (p *process) flood(t *testing.T) {
 }
 
 // gatedCPUs returns how many CPUs the gate's work uses during the next periods.
-func (p *process) gatedCPUs(periods time.Duration) float64 {
+func (p *process) gatedCPUs(periods int) float64 {
 	before := p.gated.Load()
-	time.Sleep(periods * period)
-	return float64(p.gated.Load()-before) / float64(periods*period)
+	length := time.Duration(periods) * period
+	time.Sleep(length)
+	return float64(p.gated.Load()-before) / float64(length)
 }
 
 // It fails without the call of restsLocked, without the pacer's due, and if the pacer ignores writes.

@@ -28,7 +28,7 @@ func (c *Client) openMove() error {
 	if err != nil {
 		return err
 	}
-	listeners := &consulfront.ListenerCheck{Agent: c.agent, Configured: o, Own: map[redirect.Protocol]string{
+	listeners := &consulfront.ListenerCheck{Agent: c.agent, Configured: o, UsualDNS: consulfront.UsualDNS(o), Own: map[redirect.Protocol]string{
 		redirect.HTTP: c.cfg.HTTPAddress, redirect.HTTPS: c.cfg.HTTPSAddress, redirect.DNS: c.cfg.DNSAddress,
 	}}
 	c.move, err = consulfront.New(consulfront.Config{

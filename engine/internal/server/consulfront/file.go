@@ -14,12 +14,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/redirect"
 )
 
 // fileName, in the node's directory, has its part of a move. Imported is optional:
 //
 //	{"Version": 1, "Move": {"phase": "switched", "revision": 7, …}, "Owner": "consul" or "holdfast", "Imported": true}
-const fileName = "consul-move.json"
+//
+// holdfast redirect reads Move and Owner.
+const fileName = redirect.NodeFile
 
 const fileVersion = 1
 

@@ -4,10 +4,12 @@
 package consulfront
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"strings"
 	"time"
@@ -34,6 +36,8 @@ type ListenerCheck struct {
 	Configured options.ConsulAgent
 	// Own has the node's first address for each protocol. It suggests the agent's protocols while those cannot be read.
 	Own map[redirect.Protocol]string
+	// UsualDNS, if set, is probed meanwhile, because an agent serves DNS by default, and a node does not.
+	UsualDNS string
 
 	known *agentListeners // nil until the agent has shown them
 	due   time.Time
@@ -60,7 +64,7 @@ func (c *ListenerCheck) Problem(ctx context.Context) string {
 		name := p.protocol.Name()
 		if c.known == nil && c.suggests(p.protocol) && p.configured == "" {
 			return fmt.Sprintf("the node serves %s, but consul_agent.%s_address is not set: set it, or set the node's ports.%[2]s to -1 "+
-				"if the agent does not serve %[1]s", name, p.protocol)
+				"if the agent does not serve %[1]s, or give the node's token agent:read", name, p.protocol)
 		}
 		for _, listener := range p.listeners {
 			switch {
@@ -71,7 +75,27 @@ func (c *ListenerCheck) Problem(ctx context.Context) string {
 			}
 		}
 	}
+	if c.known == nil && c.Configured.DNSAddress == "" && c.UsualDNS != "" && accepts(ctx, c.UsualDNS) {
+		return fmt.Sprintf("%s serves DNS, but consul_agent.dns_address is not set: set it or, if that is not Consul's agent, give the node's token agent:read", c.UsualDNS)
+	}
 	return ""
+}
+
+// UsualDNS returns where an agent serves DNS by default.
+func UsualDNS(a options.ConsulAgent) string {
+	a = a.Dialable()
+	host, _, _ := net.SplitHostPort(cmp.Or(a.HTTPAddress, a.HTTPSAddress)) // validated
+	return net.JoinHostPort(host, "8600")
+}
+
+// accepts reports whether an address of this machine accepts connections.
+func accepts(ctx context.Context, address string) bool {
+	conn, err := (&net.Dialer{Timeout: selfTimeout}).DialContext(ctx, "tcp", address)
+	if err != nil {
+		return false
+	}
+	_ = conn.Close() // nothing was sent
+	return true
 }
 
 // suggests reports whether the node was configured for a protocol. A node with certificates serves HTTPS by default, unlike an agent.

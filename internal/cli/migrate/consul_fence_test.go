@@ -1,0 +1,61 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package migrate
+
+import (
+	"fmt"
+	"net/http"
+	"net/http/httptest"
+	"strings"
+	"sync/atomic"
+	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+)
+
+// fencedServer imitates the only server of a fenced Consul. reload responds to a reload, and reports whether it has lifted the fence.
+func fencedServer(reload func(http.ResponseWriter) (lifted bool)) http.Handler {
+	var lifted atomic.Bool
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		switch {
+		case r.URL.Path == "/v1/operator/raft/configuration":
+			fmt.Fprint(w, `{"Servers": [{"Node": "a", "Address": "127.0.0.1:8300", "Leader": true}]}`)
+		case r.URL.Path == "/v1/agent/self":
+			fmt.Fprintf(w, `{"Config": {"NodeName": "a"}, "DebugConfig": {"RequestLimitsWriteRate": %d}}`, map[bool]int{true: 100}[lifted.Load()])
+		case r.URL.Path == "/v1/agent/reload":
+			lifted.Store(reload(w))
+		case lifted.Load():
+			w.WriteHeader(http.StatusNotFound)
+		default:
+			http.Error(w, "rate limit exceeded, try again later", http.StatusServiceUnavailable)
+		}
+	})
+}
+
+// Holdfast may serve again only if Consul is certainly fenced, and Consul only if it certainly is not.
+func TestLift(t *testing.T) {
+	for name, tc := range map[string]struct {
+		reload   func(http.ResponseWriter) bool
+		remains  string
+		complete bool
+	}{
+		"lifted":           {reload: func(http.ResponseWriter) bool { return true }},
+		"the file remains": {reload: func(http.ResponseWriter) bool { return false }, remains: "still fenced", complete: true},
+		"invalid configuration": {remains: "not confirmed", complete: true, reload: func(w http.ResponseWriter) bool {
+			w.WriteHeader(http.StatusInternalServerError)
+			return false
+		}},
+		"no response": {reload: func(http.ResponseWriter) bool { panic(http.ErrAbortHandler) }, remains: "not confirmed"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			s := httptest.NewServer(fencedServer(tc.reload))
+			defer s.Close()
+			fleet := Fleet{&consul{client: must(newClient(api.Config{Addresses: []string{s.URL}}))(t)}}
+			fence := must(fleet.Lift(t.Context()))(t)
+			if got := fence.Remains(); (got == "") != (tc.remains == "") || !strings.Contains(got, tc.remains) || fence.Complete() != tc.complete {
+				t.Errorf("complete is %t, and %q remains", fence.Complete(), got)
+			}
+		})
+	}
+}
