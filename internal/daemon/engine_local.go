@@ -37,7 +37,7 @@ func (n withWatches) setWatches(c *config.Config) error {
 	if err != nil {
 		return err
 	}
-	if c.Options.ConsulAgent.Running() {
+	if c.ConsulAgent.Running() {
 		watches = nil
 	}
 	n.watches.Replace(watches)

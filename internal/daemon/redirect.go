@@ -58,8 +58,8 @@ remove consul_agent and these lines, and restart the node on the usual ports.`
 
 // redirectFlags are the options of holdfast redirect, other than those of the engine.
 type redirectFlags struct {
-	undo, force, asJSON, asConsul bool
-	timeout                       time.Duration
+	undo, allowStale, asJSON, asConsul bool
+	timeout                            time.Duration
 }
 
 // redirectReport is the output of -json.
@@ -78,7 +78,7 @@ func defineRedirect(env *command.Env, flags *flag.FlagSet) command.Action {
 	})
 	var f redirectFlags
 	flags.BoolVar(&f.undo, "undo", false, "return the ports to Consul's agent")
-	flags.BoolVar(&f.force, "force", false, "with -undo: even if the agent's data is stale")
+	flags.BoolVar(&f.allowStale, "allow-stale", false, "with -undo: even if the agent's data is stale")
 	flags.BoolVar(&f.asJSON, "json", false, "print JSON")
 	flags.BoolVar(&f.asConsul, "consul", env.Profile.Has(profile.AgentIsEngine), "use the defaults of consul agent")
 	flags.DurationVar(&f.timeout, "timeout", 30*time.Second, "how long to wait for the node, and then for the connections")
@@ -87,8 +87,8 @@ func defineRedirect(env *command.Env, flags *flag.FlagSet) command.Action {
 			return err
 		}
 		switch {
-		case f.force && !f.undo:
-			return command.Usage("-force requires -undo")
+		case f.allowStale && !f.undo:
+			return command.Usage("-allow-stale requires -undo")
 		case f.timeout <= 0:
 			return command.Usage("-timeout must be positive")
 		case f.asConsul:
@@ -137,7 +137,7 @@ func (f redirectFlags) run(ctx context.Context, c *config.Config) (r redirectRep
 	switch {
 	case !f.undo:
 		err = awaitNode(ctx, c, r.Plan, f.timeout)
-	case !f.force:
+	case !f.allowStale:
 		err = r.CheckUndo(c.Client.Dir)
 	}
 	if err != nil {

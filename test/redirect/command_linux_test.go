@@ -60,5 +60,5 @@ func TestCommand(t *testing.T) {
 	reaches(t, nil, "127.0.0.1:8500", "nobody")
 	must(t, os.WriteFile(filepath.Join(dir, "node", redirect.NodeFile), []byte(`{"Move": {"phase": "switched"}, "Owner": "holdfast"}`), 0o600))
 	expect("redirect -undo", 1, "Holdfast serves this machine", true)
-	expect("redirect -undo -force", 0, "is not redirected", false)
+	expect("redirect -undo -allow-stale", 0, "is not redirected", false)
 }

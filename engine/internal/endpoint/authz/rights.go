@@ -259,6 +259,9 @@ func (g *Guard) AdmitWhileReturning(r *http.Request, traits routeattr.Set) error
 // Move is like Migration, but a client node may also read the move for itself.
 func (g *Guard) Move(r *http.Request) (*importer.Migration, error) {
 	if o := request.OriginOf(r.Context()); o == nil || !o.Own || r.Method != http.MethodGet {
+		if err := g.Check(r.Context(), acl.ACL, "", acl.Write); err != nil {
+			return nil, err
+		}
 		return g.Migration(r)
 	}
 	if err := g.node.Require(request.Migrations); err != nil {

@@ -50,3 +50,21 @@ func TestListenerCheck(t *testing.T) {
 		})
 	}
 }
+
+// A node without DNS cannot guess from its own ports that the agent serves it.
+func TestListenerCheckProbesTheUsualDNSPort(t *testing.T) {
+	denying := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusForbidden) }))
+	defer denying.Close()
+	o := options.ConsulAgent{HTTPAddress: denying.Listener.Addr().String()}
+	agent, err := NewAgent(o, func() string { return "" }, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got := UsualDNS(o); got != "127.0.0.1:8600" {
+		t.Errorf("the usual address is %s", got)
+	}
+	check := ListenerCheck{Agent: agent, Configured: o, UsualDNS: o.HTTPAddress} // any listener will do
+	if got := check.Problem(t.Context()); !strings.Contains(got, "dns_address is not set") {
+		t.Errorf("got %q", got)
+	}
+}
