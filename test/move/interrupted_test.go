@@ -207,7 +207,7 @@ func (r *trial) killConsulLeader(*harness.Process) func() {
 	victim.consul.Kill()
 	return func() {
 		victim.startConsul()
-		r.leader(r.consuls)
+		r.awaitVoters(r.consuls)
 	}
 }
 
@@ -216,8 +216,21 @@ func (r *trial) killHoldfastLeader(*harness.Process) func() {
 	victim.holdfast.Kill()
 	return func() {
 		r.startHoldfast(victim)
-		r.leader(r.holdfasts)
+		r.awaitVoters(r.holdfasts)
 	}
+}
+
+// awaitVoters returns when the cluster can lose a server again. A restarted one may have been removed, and rejoins without a vote.
+func (r *trial) awaitVoters(cluster []*machine) {
+	r.t.Helper()
+	type member struct{ Voter bool }
+	eventually(r.t, func() error {
+		raft, err := get[struct{ Servers []member }](r.t.Context(), r.direct(r.leader(cluster)), "/v1/operator/raft/configuration")
+		if err == nil && (len(raft.Servers) < servers || slices.Contains(raft.Servers, member{Voter: false})) {
+			return fmt.Errorf("the servers are %+v", raft.Servers)
+		}
+		return err
+	})
 }
 
 // newLease gives the first client a lock, for which the second one contends.
