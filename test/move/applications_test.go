@@ -42,6 +42,7 @@ func (f *fleet) startApplications() *applications {
 	c[0].local(appToken).must(http.MethodPut, "/v1/kv/"+greetingKey, "hello")
 	c[4].local(appToken).must(http.MethodPut, "/v1/agent/service/maintenance/web?enable=true&reason=repair", "")
 	c[1].register("legacy", 0)
+	c[1].register("unchecked", 0)
 	f.startHeartbeat(c[2], "worker")
 	f.startWatch(c[1])
 	a.nomad = f.startNomad(c[4])
@@ -50,8 +51,8 @@ func (f *fleet) startApplications() *applications {
 	a.patroni = f.startPatroni([2]*machine{c[2], c[3]})
 	a.lock = f.startCommandLock("cron", c[3], c[0])
 	a.writers = append(f.startWriters(), f.startWriter("https", c[1].endpoint("https://127.0.0.1:8501", f.tlsConfig()).with("X-Consul-Token", appToken)))
-	a.services = map[string][]*machine{"web": c[:4], "worker": {c[2]}, "orders": {c[4]}, "vault": c[:2], "pg": c[2:4], "legacy": {c[1]}}
-	for _, service := range []string{"web", "worker", "orders", "vault", "pg"} {
+	a.services = map[string][]*machine{"web": c[:4], "worker": {c[2]}, "orders": {c[4]}, "vault": c[:2], "pg": c[2:4], "legacy": {c[1]}, "unchecked": {c[1]}}
+	for _, service := range []string{"web", "worker", "orders", "vault", "pg", "unchecked"} {
 		f.startResolvers(service, a.services[service]...)
 	}
 	return a

@@ -89,6 +89,7 @@ func TestInterrupted(t *testing.T) {
 		{"kill Holdfast's leader", func() { r.everyPhase(r.killHoldfastLeader) }},
 		{"cut off from Holdfast", r.cutFromHoldfast},
 		{"cut off from everything", r.cutFromEverything},
+		{"finalize", r.finalizeWithFaults},
 	} {
 		if regexp.MustCompile(*only).MatchString(trip.name) {
 			t.Logf("%s === %s", now(), trip.name)
@@ -107,6 +108,9 @@ func (r *trial) everyPhase(f fault) {
 	r.interrupt(r.prepareCommand(), whilePreparing, f)
 	r.resume(migrateproto.Preparing)
 	r.verify(r.consuls)
+	if next := r.status().Next; next != r.switchCommand() {
+		r.t.Errorf("the next command is %q", next)
+	}
 	r.thereAndBack(f, afterFence, afterLifting)
 	r.thereAndBack(f, afterOpening, beforeLifting)
 }
@@ -182,6 +186,21 @@ func (r *trial) switchWithout(peers []*machine, meanwhile func()) {
 		}
 	})
 	r.verify(r.holdfasts)
+}
+
+// finalizeWithFaults ends the move, and then kills a node and each leader. It must be the last trip.
+func (r *trial) finalizeWithFaults() {
+	r.t.Helper()
+	r.placeFence()
+	r.take(r.switchCommand())
+	r.take(r.status().Next)
+	for _, f := range []fault{r.killNode, r.killHoldfastLeader, r.killConsulLeader} {
+		repair := f(nil)
+		repair()
+		r.expectPhase(migrateproto.Finalized)
+		r.exclusion.awaitArrival()
+		r.writers.verify(r.direct(r.holdfasts[0]))
+	}
 }
 
 func (r *trial) goBack() {

@@ -8,6 +8,7 @@ package move
 import (
 	"context"
 	"fmt"
+	"maps"
 	"net/http"
 	"slices"
 	"strconv"
@@ -15,23 +16,38 @@ import (
 	"time"
 )
 
-// A writer writes one new key after another, and reads each of them back.
+// A writer writes one new key after another, and reads each of them back. It also overwrites and deletes earlier ones.
 type writer struct {
 	f      *fleet
 	api    *endpoint
 	prefix string
 	mu     struct {
 		sync.Mutex
-		acknowledged []string
-		longest      time.Duration
+		acknowledged int
+		// values has the value of each key whose last write was acknowledged. It is empty for a deleted key.
+		values  map[string]string
+		longest time.Duration
 	}
 }
 
 func (f *fleet) startWriter(name string, api *endpoint) *writer {
 	w := &writer{f: f, api: api, prefix: "written/" + name + "/"}
+	w.mu.values = map[string]string{}
 	n := 0
 	f.repeat("the writer on "+name, 100*time.Millisecond, func(ctx context.Context) error {
 		n++
+		const age = 20 // so that an earlier pass has copied the key
+		old := w.prefix + strconv.Itoa(n-age)
+		var err error
+		switch {
+		case n > age && n%4 == 0:
+			err = w.change(ctx, http.MethodPut, old, "overwritten")
+		case n > age && n%4 == 2:
+			err = w.change(ctx, http.MethodDelete, old, "")
+		}
+		if err != nil {
+			return err
+		}
 		return w.write(ctx, w.prefix+strconv.Itoa(n))
 	})
 	return w
@@ -46,11 +62,9 @@ func (f *fleet) startWriters() (all writers) {
 }
 
 func (w *writer) write(ctx context.Context, key string) error {
-	began := time.Now()
-	if _, err := w.api.call(ctx, http.MethodPut, "/v1/kv/"+key, key); err != nil {
+	if err := w.change(ctx, http.MethodPut, key, key); err != nil {
 		return err
 	}
-	w.record(key, time.Since(began))
 	_, err := w.api.call(ctx, http.MethodGet, "/v1/kv/"+key+"?consistent", "")
 	if isNotFound(err) {
 		w.f.t.Errorf("%s a consistent read lacks %s, which was just written", now(), key)
@@ -58,25 +72,44 @@ func (w *writer) write(ctx context.Context, key string) error {
 	return err
 }
 
-func (w *writer) record(key string, took time.Duration) {
+// change writes or deletes a key. Its value is unknown unless that is acknowledged.
+func (w *writer) change(ctx context.Context, method, key, value string) error {
+	w.mu.Lock()
+	_, known := w.mu.values[key]
+	delete(w.mu.values, key)
+	w.mu.Unlock()
+	began := time.Now()
+	if _, err := w.api.call(ctx, method, "/v1/kv/"+key, value); err != nil {
+		return err
+	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.mu.acknowledged = append(w.mu.acknowledged, key)
-	w.mu.longest = max(w.mu.longest, took)
+	if known || value == key { // otherwise the key's first write has failed, and may still arrive
+		w.mu.values[key] = value
+	}
+	w.mu.acknowledged++
+	w.mu.longest = max(w.mu.longest, time.Since(began))
+	return nil
 }
 
-func (w *writer) acknowledged() []string {
+func (w *writer) acknowledged() int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	return slices.Clone(w.mu.acknowledged)
+	return w.mu.acknowledged
+}
+
+func (w *writer) values() map[string]string {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return maps.Clone(w.mu.values)
 }
 
 // awaitProgress returns when a write that began after the call has been acknowledged.
 func (w *writer) awaitProgress() {
 	w.f.t.Helper()
-	before := len(w.acknowledged())
+	before := w.acknowledged()
 	eventually(w.f.t, func() error {
-		if len(w.acknowledged()) < before+2 {
+		if w.acknowledged() < before+2 {
 			return fmt.Errorf("no key is written below %s", w.prefix)
 		}
 		return nil
@@ -85,20 +118,28 @@ func (w *writer) awaitProgress() {
 
 type writers []*writer
 
-// verify waits until every writer makes progress, and checks that a server has all acknowledged keys.
+// verify waits until every writer makes progress, and checks that a server has all acknowledged writes.
 func (all writers) verify(server *endpoint) {
 	server.t.Helper()
 	for _, w := range all {
 		w.awaitProgress()
-		want := w.acknowledged()
-		stored := decode[[]string](server.t, server.await(http.MethodGet, "/v1/kv/"+w.prefix+"?keys&consistent", ""))
-		slices.Sort(stored)
-		lost := slices.DeleteFunc(want, func(key string) bool {
-			_, found := slices.BinarySearch(stored, key)
-			return found
-		})
+		type entry struct {
+			Key   string
+			Value []byte
+		}
+		before := w.values()
+		stored := map[string]string{}
+		for _, e := range decode[[]entry](server.t, server.await(http.MethodGet, "/v1/kv/"+w.prefix+"?recurse&consistent", "")) {
+			stored[e.Key] = string(e.Value)
+		}
+		var lost []string
+		for key, want := range w.values() {
+			if earlier, known := before[key]; known && earlier == want && stored[key] != want {
+				lost = append(lost, fmt.Sprintf("%s is %q instead of %q", key, stored[key], want))
+			}
+		}
 		if len(lost) > 0 {
-			server.t.Errorf("%s lacks %d acknowledged keys, from %s to %s", server.url, len(lost), lost[0], lost[len(lost)-1])
+			server.t.Errorf("%s lacks %d acknowledged writes: %s", server.url, len(lost), slices.Min(lost))
 		}
 	}
 }

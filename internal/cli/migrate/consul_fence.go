@@ -200,6 +200,14 @@ func (s *FencedServer) reload(ctx context.Context) {
 	}
 }
 
+// enforce is like reload, but a fence counts only if the server's files have it.
+func (s *FencedServer) enforce(ctx context.Context) {
+	s.reload(ctx)
+	if s.Fenced && s.ReloadErr != nil {
+		s.Fenced, s.Err = false, s.ReloadErr
+	}
+}
+
 // each calls do concurrently for the servers that selects accepts.
 func (f Fence) each(ctx context.Context, do func(*FencedServer, context.Context), selects func(*FencedServer) bool) {
 	var wg sync.WaitGroup
@@ -225,11 +233,11 @@ func (f Fleet) Enforce(ctx context.Context) (Fence, error) {
 	if err != nil || fence.Unknown() != nil {
 		return fence, err
 	}
-	fence.each(ctx, (*FencedServer).reload, func(s *FencedServer) bool { return !s.Leader })
+	fence.each(ctx, (*FencedServer).enforce, func(s *FencedServer) bool { return !s.Leader })
 	if slices.ContainsFunc(fence, func(s FencedServer) bool { return !s.Leader && !s.Fenced }) {
 		return fence, nil
 	}
-	fence.each(ctx, (*FencedServer).reload, func(s *FencedServer) bool { return s.Leader })
+	fence.each(ctx, (*FencedServer).enforce, func(s *FencedServer) bool { return s.Leader })
 	if !fence.Complete() {
 		return fence, nil
 	}

@@ -59,3 +59,16 @@ func TestLift(t *testing.T) {
 		})
 	}
 }
+
+// A restart might lift the fence of a server that cannot read its files.
+func TestEnforceNeedsAReload(t *testing.T) {
+	s := httptest.NewServer(fencedServer(func(w http.ResponseWriter) bool {
+		w.WriteHeader(http.StatusInternalServerError)
+		return false
+	}))
+	defer s.Close()
+	fleet := Fleet{&consul{client: must(newClient(api.Config{Addresses: []string{s.URL}}))(t)}}
+	if fence := must(fleet.Enforce(t.Context()))(t); fence.Complete() {
+		t.Error("the fence counts as complete")
+	}
+}

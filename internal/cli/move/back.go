@@ -14,13 +14,13 @@ import (
 
 // SwitchBack makes Consul serve the fleet.
 func (m *Mover) SwitchBack(ctx context.Context) error {
-	m.back = true
 	if err := m.require(migrateproto.Preparing, migrateproto.Switching, migrateproto.Switched, migrateproto.Returning); err != nil {
 		return err
 	}
 	if m.move.Phase.ServedByConsul() {
 		return m.cancel(ctx)
 	}
+	m.back = true
 	if err := m.startBack(ctx); err != nil {
 		return err
 	}
@@ -51,6 +51,7 @@ func (m *Mover) SwitchBack(ctx context.Context) error {
 
 // cancel ends a switch that has not opened Holdfast. The step comes first, so that no other process can open it any more.
 func (m *Mover) cancel(ctx context.Context) error {
+	m.canceling = true
 	if err := m.step(ctx, &migrateproto.Step{To: migrateproto.Preparing}); err != nil {
 		return err
 	}

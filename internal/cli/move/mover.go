@@ -4,7 +4,6 @@
 package move
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -52,10 +51,11 @@ type Mover struct {
 	keeper   migrate.Keeper
 	fleet    migrate.Fleet
 
-	move  migrateproto.Move // as this process last saw it
-	copy  *migrate.Copy     // nil until the clusters are compared
-	back  bool              // this process switches back
-	pause time.Duration     // of this process's switch
+	move      migrateproto.Move // as this process last saw it
+	copy      *migrate.Copy     // nil until the clusters are compared
+	back      bool              // this process switches back
+	canceling bool              // this process ends a switch, and copies nothing
+	pause     time.Duration     // of this process's switch
 }
 
 func refusal(why, next string) error {
@@ -158,6 +158,9 @@ func (m *Mover) unchanged(ctx context.Context) error {
 
 // consent returns what the operator has accepted for this command.
 func (m *Mover) consent() migrateproto.Consent {
+	if m.canceling {
+		return m.move.Consent
+	}
 	o := &m.Copy
 	return migrateproto.Consent{
 		SkipUnsupported: o.SkipUnsupported, AllowWiderAccess: o.AllowWiderAccess, Overwrite: o.Overwrite, Prune: o.Prune,
@@ -270,7 +273,10 @@ func (m *Mover) Status(ctx context.Context) (*Status, error) {
 		s.Unknown = err.Error()
 	}
 	a := advise(move.Phase, err == nil && len(s.Remaining) == 0, fence)
-	consent := cmp.Or(m.consent(), move.Consent)
+	consent := m.consent()
+	if consent == (migrateproto.Consent{Back: m.back}) { // this command has no such flags
+		consent = move.Consent
+	}
 	s.Before, s.Next, s.Revert = a.before, withConsent(a.next, &consent), withConsent(a.revert, &consent)
 	return s, nil
 }
