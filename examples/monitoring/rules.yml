@@ -87,7 +87,7 @@ groups:
             Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
             {{- else }}
             Check the data disk. Do not restart the engine, which cannot start without it. It answers DNS and stale reads, and resumes once the disk
-            responds. After storage.max_sync_duration it exits if the other servers can serve without it, or if storage.max_sync_exit is always.
+            responds. After storage.max_sync_duration, the setting storage.max_sync_exit decides whether it exits.
             {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastprimaryhung
 

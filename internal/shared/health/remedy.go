@@ -20,7 +20,7 @@ const (
 
 	RemedyDisk     = "Check " + dataDiskName + "."
 	RemedyDiskHung = RemedyDisk + " Do not restart the engine, which cannot start without it. It answers DNS and stale reads, and resumes once the disk responds. " +
-		"After storage.max_sync_duration it exits if the other servers can serve without it, or if storage.max_sync_exit is always."
+		"After storage.max_sync_duration, the setting storage.max_sync_exit decides whether it exits."
 	RemedyFailedOver   = RemedyDisk + " The log returns to it automatically once it is healthy. Until then, keep the engine running and the side disk attached."
 	RemedyLostWithDisk = "An engine may exit if its disk accepts no write for storage.max_sync_duration. Check that disk and the engine's log."
 	RemedyDiskSpace    = "Check whether the store or other files use the space, and enlarge the disk before new data is refused."

@@ -32,7 +32,11 @@ func (a Alert) section() string {
 	if a.Guide.target != "" {
 		advice += fmt.Sprintf(" See [%s](../../docs/%s).", a.Guide.title, a.Guide.target)
 	}
-	return fmt.Sprintf("## %s\n\n%s\n\n%s\n\n", a.Name, a.Meaning, advice)
+	meaning := a.Meaning
+	if a.Severity != "" {
+		meaning = fmt.Sprintf("**Severity: %s.** %s", a.Severity, meaning)
+	}
+	return fmt.Sprintf("## %s\n\n%s\n\n%s\n\n", a.Name, meaning, advice)
 }
 
 const ofAgents = "[only the host agent](../../docs/reference/findings.md#findings-of-host-agents)"
