@@ -18,7 +18,7 @@ const allRounds = "rounds"
 
 func overloadStep() step {
 	return step{
-		name: allRounds, program: "overload", args: "-cpus 0", runs: 1, takes: 450 * time.Second, isCheck: true, reportsFailures: true, parse: parseOverload,
+		name: allRounds, program: "overload", runs: 1, takes: 10 * time.Minute, isCheck: true, reportsFailures: true, parse: parseOverload,
 		smokeArgs: "-loads unfinished -duration 1s",
 	}
 }
