@@ -34,12 +34,20 @@ $(BIN)/tfplugindocs: tools/go.mod tools/go.sum
 	cd tools && $(GO) build -o $@ github.com/hashicorp/terraform-plugin-docs/cmd/tfplugindocs
 
 .PHONY: generate
-generate: build terraform $(BIN)/tfplugindocs ### generate docs/ from the schema, templates, examples and command help, the fields of new options, and the modules' variables
-	@$(GO) test -count=1 -run '$(call suite,generate,./internal/resources/cluster/model)' ./internal/resources/cluster/model -update
-	@$(GO) test -count=1 -run '$(call suite,generate,./examples/modules)' ./examples/modules -update
-	@$(GO) test -count=1 -run '$(call suite,generate,./examples/monitoring)' ./examples/monitoring -update
+# $(call rewrite,DIR,FLAG) runs the tests in DIR that write files.
+rewrite = $(GO) test -vet=off -count=1 -run '$(call suite,generate,$(1))' $(1) $(or $(2),-update)
+# Each step may read what an earlier one wrote. The provider needs the fields of new options, so it is built after them.
+generate: terraform $(BIN)/tfplugindocs ### write what follows from the code: the reference pages, the modules' arguments and variables, the alerts, and the golden files of options and routes
+	@$(call rewrite,./internal/resources/cluster/model)
+	@$(call rewrite,./internal/cluster/config/file,-rewrite)
+	@$(call rewrite,./engine/internal/endpoint/routes)
+	@$(call rewrite,./engine/internal/server/frontend)
+	@$(call rewrite,./test/cluster)
+	@$(call rewrite,./examples/modules)
+	@$(call rewrite,./examples/monitoring)
+	@$(MAKE) --no-print-directory build
 	@scripts/docs.sh "$(TERRAFORM)" $(BIN)/tfplugindocs
-	@$(GO) test -count=1 -run '$(call suite,generate,./docs/reference)' ./docs/reference -update
+	@$(call rewrite,./docs/reference)
 
 .PHONY: docs-check
 docs-check: build $(BIN)/dev.tfrc $(BIN)/tfplugindocs ## check that the generated docs are up to date

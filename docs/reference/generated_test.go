@@ -8,7 +8,7 @@
 //	…
 //	<!-- end: NAME -->
 //
-// The handwritten parts must mention every key, variable, route and file that exists.
+// Together with the handwritten parts, they must mention every key, variable, route and file that exists.
 package reference
 
 import (
@@ -51,6 +51,8 @@ func TestGenerated(t *testing.T) {
 		{"cli.md", "commands", commands},
 		{"settings.md", "settings", settings},
 		{"metrics.md", "metrics", metrics},
+		optionsOn("configuration.md", "options", ofEngine),
+		optionsOn("node-spec.md", "agent options", ofAgent),
 		{"consul-api.md", "endpoints", consulEndpoints},
 		{"consul-profile.md", "traits", traits},
 		{"consul-profile.md", "deviations", deviations},

@@ -42,7 +42,7 @@ func TestAttributes(t *testing.T) {
 				}
 				covers := func(entry string) bool { return strings.HasPrefix(attribute+".", entry+".") }
 				if !slices.ContainsFunc(listed, covers) {
-					t.Errorf("%s cannot be set: pass it through from a variable, or give the reason in %s/README.md", attribute, name)
+					t.Errorf("%s cannot be set: run make generate, pass it through from a variable, or give the reason in %s/README.md", attribute, name)
 				}
 				unused = slices.DeleteFunc(unused, covers)
 			}

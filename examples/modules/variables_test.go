@@ -24,7 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
-var update = flag.Bool("update", false, "write each module's "+generatedFile)
+var update = flag.Bool("update", false, "write the generated arguments and variables of each module")
 
 const (
 	generatedFile = "variables_cluster.tf"
@@ -43,32 +43,46 @@ var defaults = map[string]string{
 	"wal_failover":        `{ mode = "side-disk" }`,
 }
 
-// TestGeneratedVariables checks that each variable that a module passes to its cluster has the attribute's type.
+// TestGenerated checks that a module passes each attribute of the cluster through, from a variable of the attribute's type.
 //
 //holdfast:suite generate
-func TestGeneratedVariables(t *testing.T) {
+func TestGenerated(t *testing.T) {
 	attributes := model.Schema(t.Context()).Attributes
 	for _, name := range modules {
-		m := parse(t, name)
-		blocks := []string{generatedHead}
-		for _, argument := range slices.Sorted(maps.Keys(m.cluster)) {
-			if attributes[argument] == nil {
-				continue // a meta-argument, such as depends_on
-			}
-			if usesVariable(m.cluster[argument].Expr, argument) && !m.handwritten[argument] {
-				blocks = append(blocks, declare(t, argument, attributes[argument]))
-			}
-		}
-		want := hclwrite.Format([]byte(strings.Join(blocks, "\n")))
-		if *update {
-			if err := os.WriteFile(filepath.Join(name, generatedFile), want, 0o644); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if diff := cmp.Diff(read(t, name, generatedFile), string(want)); diff != "" {
-			t.Errorf("%s/%s is out of date: run make generate (-file +schema)\n%s", name, generatedFile, diff)
+		// The variables follow from the arguments, so those are written first.
+		generate(t, filepath.Join(name, "main.tf"), withArguments(t, name, attributes))
+		generate(t, filepath.Join(name, generatedFile), variables(t, name, attributes))
+	}
+}
+
+// generate compares a file with the formatted source. With -update, it writes the file first.
+func generate(t *testing.T, file, source string) {
+	t.Helper()
+	want := hclwrite.Format([]byte(source))
+	if *update {
+		if err := os.WriteFile(file, want, 0o644); err != nil {
+			t.Fatal(err)
 		}
 	}
+	if diff := cmp.Diff(read(t, file), string(want)); diff != "" {
+		t.Errorf("%s is out of date: run make generate (-file +schema)\n%s", file, diff)
+	}
+}
+
+// variables returns the source of a module's generatedFile.
+func variables(t *testing.T, name string, attributes map[string]schema.Attribute) string {
+	t.Helper()
+	m := parse(t, name)
+	blocks := []string{generatedHead}
+	for _, argument := range slices.Sorted(maps.Keys(m.cluster)) {
+		if attributes[argument] == nil {
+			continue // a meta-argument, such as depends_on
+		}
+		if usesVariable(m.cluster[argument].Expr, argument) && !m.handwritten[argument] {
+			blocks = append(blocks, declare(t, argument, attributes[argument]))
+		}
+	}
+	return strings.Join(blocks, "\n")
 }
 
 // usesVariable reports whether the expression refers to var.NAME.

@@ -153,7 +153,7 @@ const GossipKeySecret = "holdfast:gossip_key"
 // DNSConfig is Consul's dns_config block.
 type DNSConfig struct {
 	AllowStale  *bool             `json:"allow_stale,omitempty" tfsdk:"allow_stale" since:"3" default:"true" doc:"Answer from the state of any server. With 'false', every query needs the leader."`
-	MaxStale    string            `json:"max_stale,omitempty" tfsdk:"max_stale" since:"3" is:"ttl" doc:"Ask the leader once a server has not heard from it for this long."`
+	MaxStale    string            `json:"max_stale,omitempty" tfsdk:"max_stale" since:"3" is:"ttl" doc:"Ask the leader once a server has not heard from it for this long. By default there is no limit."`
 	NodeTTL     string            `json:"node_ttl,omitempty" tfsdk:"node_ttl" since:"3" default:"0s" is:"ttl" doc:"TTL of node records."`
 	ServiceTTL  map[string]string `json:"service_ttl,omitempty" tfsdk:"service_ttl" since:"3" is:"ttl" doc:"TTL of service records, by service name or by a prefix that ends in '*'."`
 	OnlyPassing *bool             `json:"only_passing,omitempty" tfsdk:"only_passing" since:"3" default:"false" doc:"Also omit instances with a warning."`
@@ -170,15 +170,15 @@ type DNSConfig struct {
 	RecursorTimeout  string `json:"recursor_timeout,omitempty" tfsdk:"recursor_timeout" since:"3" default:"2s" is:"duration" doc:"Timeout for one recursor."`
 	RecursorStrategy string `json:"recursor_strategy,omitempty" tfsdk:"recursor_strategy" since:"3" default:"sequential" oneof:"sequential random" doc:"Order in which recursors are tried."`
 
-	SOA DNSSOA `json:"soa,omitzero" tfsdk:"soa" since:"3" doc:"Times in the SOA record, in seconds."`
+	SOA DNSSOA `json:"soa,omitzero" tfsdk:"soa" since:"3" doc:"Times in the SOA record."`
 }
 
 // DNSSOA is the soa block of dns_config.
 type DNSSOA struct {
-	Refresh int `json:"refresh,omitempty" tfsdk:"refresh" since:"3" default:"3600" min:"1" max:"2147483647" doc:"Refresh interval."`
-	Retry   int `json:"retry,omitempty" tfsdk:"retry" since:"3" default:"600" min:"1" max:"2147483647" doc:"Retry interval."`
-	Expire  int `json:"expire,omitempty" tfsdk:"expire" since:"3" default:"86400" min:"1" max:"2147483647" doc:"Expiry."`
-	MinTTL  int `json:"min_ttl,omitempty" tfsdk:"min_ttl" since:"3" min:"1" max:"2147483647" doc:"How long resolvers may cache a negative response. By default they may not."`
+	Refresh int `json:"refresh,omitempty" tfsdk:"refresh" since:"3" default:"3600" min:"1" max:"2147483647" doc:"Refresh interval in seconds."`
+	Retry   int `json:"retry,omitempty" tfsdk:"retry" since:"3" default:"600" min:"1" max:"2147483647" doc:"Retry interval in seconds."`
+	Expire  int `json:"expire,omitempty" tfsdk:"expire" since:"3" default:"86400" min:"1" max:"2147483647" doc:"Expiry in seconds."`
+	MinTTL  int `json:"min_ttl,omitempty" tfsdk:"min_ttl" since:"3" min:"1" max:"2147483647" doc:"For how many seconds resolvers may cache a negative response. By default they may not."`
 }
 
 func isTTL(v string) bool {

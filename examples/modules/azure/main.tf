@@ -49,6 +49,9 @@ resource "holdfast_cluster" "this" {
   # With these, an application's certificate grants nothing without a token, and cannot create the first one.
   settings = merge(var.settings, { "acl.enabled" = "true", "acl.default_policy" = "deny", "acl.restrict_bootstrap" = "true" })
 
+  provision = concat(local.io_timeout_steps, coalesce(var.provision, []))
+
+  # make generate writes the following arguments.
   addresses                   = var.addresses
   allow_plaintext             = var.allow_plaintext
   alt_domain                  = var.alt_domain
@@ -84,7 +87,6 @@ resource "holdfast_cluster" "this" {
   other_datacenters           = var.other_datacenters
   performance                 = var.performance
   ports                       = var.ports
-  provision                   = concat(local.io_timeout_steps, coalesce(var.provision, []))
   provision_secrets           = var.provision_secrets
   provision_secrets_version   = var.provision_secrets_version
   raft_logstore               = var.raft_logstore

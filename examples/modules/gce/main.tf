@@ -79,6 +79,7 @@ resource "holdfast_cluster" "this" {
   # With these, an application's certificate grants nothing without a token, and cannot create the first one.
   settings = merge(var.settings, { "acl.enabled" = "true", "acl.default_policy" = "deny", "acl.restrict_bootstrap" = "true" })
 
+  # make generate writes the following arguments.
   addresses                   = var.addresses
   allow_plaintext             = var.allow_plaintext
   alt_domain                  = var.alt_domain
@@ -99,7 +100,6 @@ resource "holdfast_cluster" "this" {
   gossip_key_version          = var.gossip_key_version
   http_config                 = var.http_config
   http_hosts                  = var.http_hosts
-  moved_to_pool               = var.moved_to_pool
   leader_placement            = var.leader_placement
   limits                      = var.limits
   log                         = var.log
@@ -110,6 +110,7 @@ resource "holdfast_cluster" "this" {
   log_rotate_max_files        = var.log_rotate_max_files
   log_sinks                   = var.log_sinks
   max_query_time              = var.max_query_time
+  moved_to_pool               = var.moved_to_pool
   node_meta                   = var.node_meta
   observer_keys               = var.observer_keys
   other_datacenters           = var.other_datacenters

@@ -17,8 +17,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// TestRefused checks the messages for invalid files. `go test -run TestRefused -rewrite` regenerates the expected
+// TestRefused checks the messages for invalid files. `make generate` rewrites the expected
 // output. In the input, \r, \0, \ufeff and \xff are escape sequences.
+//
+//holdfast:suite generate
 func TestRefused(t *testing.T) {
 	datadriven.RunTest(t, "testdata/refused", func(t *testing.T, d *datadriven.TestData) string {
 		text := strings.NewReplacer(`\r`, "\r", `\0`, "\x00", `\ufeff`, "\ufeff", `\xff`, "\xff").Replace(d.Input)

@@ -4,10 +4,7 @@
 package model
 
 import (
-	"fmt"
 	"reflect"
-	"regexp"
-	"strings"
 
 	"github.com/hashicorp/terraform-plugin-framework-validators/int64validator"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
@@ -17,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/optiondoc"
 )
 
 // optionAttributes are the attributes of agentapi.Options. They have no defaults, so that an omitted one stays null.
@@ -40,7 +38,7 @@ func clusterOptionAttributes() map[string]schema.Attribute {
 func attributesOf(t reflect.Type) map[string]schema.Attribute {
 	all := map[string]schema.Attribute{}
 	for f := range t.Fields() {
-		text, required := describeOption(f.Tag), f.Tag.Get("required") == "true"
+		text, required := optiondoc.Describe(f.Tag), f.Tag.Get("required") == "true"
 		var a schema.Attribute
 		switch kind := f.Type.Kind(); {
 		case kind == reflect.String:
@@ -61,24 +59,6 @@ func attributesOf(t reflect.Type) map[string]schema.Attribute {
 		all[f.Tag.Get("tfsdk")] = a
 	}
 	return all
-}
-
-var quotedRE = regexp.MustCompile(`\B'([^']+)'\B`) // an apostrophe follows a letter
-
-func describeOption(tag reflect.StructTag) string {
-	text := tag.Get("doc")
-	if tag.Get("reload") != "" {
-		text += " Changes take effect without a restart."
-	}
-	if choices := strings.Fields(tag.Get("oneof")); len(choices) > 0 {
-		text += " One of '" + strings.Join(choices, "', '") + "'."
-	}
-	for _, part := range [][2]string{{"min", "At least"}, {"max", "At most"}, {"default", "Default"}} {
-		if v := tag.Get(part[0]); v != "" && (part[0] != "min" || v != "1") {
-			text += fmt.Sprintf(" %s '%s'.", part[1], v)
-		}
-	}
-	return quotedRE.ReplaceAllString(text, "`$1`")
 }
 
 func gossipKeyAttribute() schema.Attribute {
