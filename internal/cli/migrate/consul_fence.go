@@ -59,6 +59,11 @@ func (f Fence) Complete() bool {
 	return len(f) > 0 && !slices.ContainsFunc(f, func(s FencedServer) bool { return !s.Fenced })
 }
 
+// Enforced reports whether every server is fenced and has confirmed a reload, so that its files have the fence.
+func (f Fence) Enforced() bool {
+	return f.Complete() && !slices.ContainsFunc(f, func(s FencedServer) bool { return s.ReloadErr != nil })
+}
+
 // Any reports whether a server is fenced.
 func (f Fence) Any() bool {
 	return slices.ContainsFunc(f, func(s FencedServer) bool { return s.Fenced })
@@ -80,14 +85,14 @@ func (f Fence) Unknown() error {
 	return errors.Join(errs...)
 }
 
-// Gaps describes the servers that are not fenced.
+// Gaps describes the servers that are not fenced, or that have refused a reload.
 func (f Fence) Gaps() string {
 	var gaps []string
 	for i := range f {
 		switch s := &f[i]; {
 		case s.Err != nil:
 			gaps = append(gaps, fmt.Sprintf("server %s cannot be checked (%v)", s.Node, s.Err))
-		case !s.Fenced && s.ReloadErr != nil:
+		case s.ReloadErr != nil:
 			gaps = append(gaps, fmt.Sprintf("server %s refuses the reload (%v)", s.Node, s.ReloadErr))
 		case !s.Fenced:
 			gaps = append(gaps, fmt.Sprintf("server %s is not fenced", s.Node))
@@ -200,14 +205,6 @@ func (s *FencedServer) reload(ctx context.Context) {
 	}
 }
 
-// enforce is like reload, but a fence counts only if the server's files have it.
-func (s *FencedServer) enforce(ctx context.Context) {
-	s.reload(ctx)
-	if s.Fenced && s.ReloadErr != nil {
-		s.Fenced, s.Err = false, s.ReloadErr
-	}
-}
-
 // each calls do concurrently for the servers that selects accepts.
 func (f Fence) each(ctx context.Context, do func(*FencedServer, context.Context), selects func(*FencedServer) bool) {
 	var wg sync.WaitGroup
@@ -227,18 +224,18 @@ func (f Fleet) Fence(ctx context.Context) (Fence, error) {
 }
 
 // Enforce reloads all servers, which also shows that a restart would keep their fence. The leader is last, and is left alone
-// unless all others are fenced, because Consul accepts writes until then. If the fence is complete, Enforce returns once every write that it let through is applied.
+// unless all others are fenced, because Consul accepts writes until then. If the fence is enforced, Enforce returns once every write that it let through is applied.
 func (f Fleet) Enforce(ctx context.Context) (Fence, error) {
 	fence, err := f.Fence(ctx)
 	if err != nil || fence.Unknown() != nil {
 		return fence, err
 	}
-	fence.each(ctx, (*FencedServer).enforce, func(s *FencedServer) bool { return !s.Leader })
-	if slices.ContainsFunc(fence, func(s FencedServer) bool { return !s.Leader && !s.Fenced }) {
+	fence.each(ctx, (*FencedServer).reload, func(s *FencedServer) bool { return !s.Leader })
+	if slices.ContainsFunc(fence, func(s FencedServer) bool { return !s.Leader && (!s.Fenced || s.ReloadErr != nil) }) {
 		return fence, nil
 	}
-	fence.each(ctx, (*FencedServer).enforce, func(s *FencedServer) bool { return s.Leader })
-	if !fence.Complete() {
+	fence.each(ctx, (*FencedServer).reload, func(s *FencedServer) bool { return s.Leader })
+	if !fence.Enforced() {
 		return fence, nil
 	}
 	return fence, fence.awaitApplied(ctx)

@@ -68,7 +68,14 @@ func TestEnforceNeedsAReload(t *testing.T) {
 	}))
 	defer s.Close()
 	fleet := Fleet{&consul{client: must(newClient(api.Config{Addresses: []string{s.URL}}))(t)}}
-	if fence := must(fleet.Enforce(t.Context()))(t); fence.Complete() {
-		t.Error("the fence counts as complete")
+	fence := must(fleet.Enforce(t.Context()))(t)
+	if fence.Enforced() {
+		t.Error("the fence counts as enforced")
+	}
+	if !fence.Complete() || fence.Unknown() != nil {
+		t.Errorf("the server refuses writes, but does not count as fenced: %+v", fence)
+	}
+	if gaps := fence.Gaps(); !strings.Contains(gaps, "refuses the reload") {
+		t.Errorf("the gaps are %q", gaps)
 	}
 }

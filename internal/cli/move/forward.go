@@ -157,7 +157,7 @@ func (f *forward) check(ctx context.Context) (time.Duration, error) {
 func (f *forward) enforce(ctx context.Context) error {
 	f.Copy.Progress("Reloading the servers of Consul to fence them")
 	fence, err := f.fence(ctx, f.fleet.Enforce)
-	if err != nil || fence.Complete() {
+	if err != nil || fence.Enforced() {
 		return err
 	}
 	if !fence.Any() {
@@ -165,7 +165,16 @@ func (f *forward) enforce(ctx context.Context) error {
 			return err
 		}
 	}
-	return refusal(fence.Gaps(), advise(migrateproto.Switching, true, stateOf(fence)).before+" Then run the command again.")
+	return notEnforced(fence)
+}
+
+// notEnforced is the refusal of a fence that is not enforced.
+func notEnforced(fence migrate.Fence) error {
+	next := advise(migrateproto.Switching, true, stateOf(fence)).before
+	if fence.Complete() {
+		next = allowReload
+	}
+	return refusal(fence.Gaps(), next+" Then run the command again.")
 }
 
 // open copies the last changes and the sessions, and opens Holdfast.
@@ -205,8 +214,8 @@ func (m *Mover) stay(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if !fence.Complete() {
-		return refusal(fence.Gaps(), advise(migrateproto.Switching, true, stateOf(fence)).before+" Then run the command again.")
+	if !fence.Enforced() {
+		return notEnforced(fence)
 	}
 	err = m.persist(ctx, func(ctx context.Context) error { // to learn Consul's index
 		if _, err := m.consul.KeyIndex(ctx); err != nil {

@@ -65,6 +65,7 @@ func withConsent(command string, c *migrateproto.Consent) string {
 const (
 	addFence    = "Add " + migrate.FenceConfig + " to the configuration of each server of Consul, without a reload."
 	removeFence = "Remove the fence from the configuration of each server of Consul, without a reload."
+	allowReload = "Correct the configuration of those servers, or use a token with agent write."
 	startServer = "Start the servers of Consul that do not respond, or remove them from their cluster."
 )
 
