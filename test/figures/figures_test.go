@@ -176,7 +176,7 @@ func TestFromOutputToPage(t *testing.T) {
 		{performancePage, "| 29.9 ms (28.6–31.2) | 31.2 ms (28.6–32.5) | 0.96× (0.958–1) | 26 ms | 40 % | 3 |\n"},
 		{performancePage, "Commit `abc`"},
 		{performancePage, "`make figures PARTS=regions` adds them"},
-		{benchmarksPage, "Commit `abc`"},
+		{benchmarksPage, "Nothing has been measured."}, // regions is on the other page
 		{benchmarksPage, "`make figures PARTS=zones` measures them"},
 		{readmePage, "29.9 ms, which is about equal to 31.2 ms for etcd 3.7 ([method](docs/reference/performance.md#across-regions))"},
 	} {

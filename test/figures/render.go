@@ -31,8 +31,8 @@ func renderPages(root, data string) (files map[string]string, err error) {
 		}
 		pages[p.page][p.name] = renderPart(p, records[p.name])
 	}
-	for _, sections := range pages {
-		sections["machine"] = renderOrigins(records)
+	for page, sections := range pages {
+		sections["machine"] = renderOrigins(page, records)
 	}
 	pages[readmePage] = map[string]string{"figures": renderHeadlines(records)}
 	files = map[string]string{}
@@ -117,13 +117,13 @@ func linkFrom(page, target string) string {
 	return strings.Repeat("../", strings.Count(page, "/")) + target
 }
 
-// renderOrigins lists the commits and machines, with the parts that were measured on each.
-func renderOrigins(records map[string]record) string {
+// renderOrigins lists the commits and machines of a page, with the parts that were measured on each.
+func renderOrigins(page string, records map[string]record) string {
 	var origins []string
 	names := map[string][]string{}
 	for _, p := range parts() {
 		rec := records[p.name]
-		if len(rec.Steps)+len(rec.Rejected) == 0 {
+		if p.page != page || len(rec.Steps)+len(rec.Rejected) == 0 {
 			continue
 		}
 		o := fmt.Sprintf("Commit `%s` was measured on %s, on a machine with %v", rec.Commit, rec.Date, rec.Machine)
