@@ -34,20 +34,19 @@ $(BIN)/tfplugindocs: tools/go.mod tools/go.sum
 	cd tools && $(GO) build -o $@ github.com/hashicorp/terraform-plugin-docs/cmd/tfplugindocs
 
 .PHONY: generate
-# $(call rewrite,DIR,FLAG) runs the tests in DIR that write files.
-rewrite = $(GO) test -vet=off -count=1 -run '$(call suite,generate,$(1))' $(1) $(or $(2),-update)
+RUN_TESTS = $(GO) test -vet=off -count=1 -run
 # Each step may read what an earlier one wrote. The provider needs the fields of new options, so it is built after them.
 generate: terraform $(BIN)/tfplugindocs ### write what follows from the code: the reference pages, the modules' arguments and variables, the alerts, and the golden files of options and routes
-	@$(call rewrite,./internal/resources/cluster/model)
-	@$(call rewrite,./internal/cluster/config/file,-rewrite)
-	@$(call rewrite,./engine/internal/endpoint/routes)
-	@$(call rewrite,./engine/internal/server/frontend)
-	@$(call rewrite,./test/cluster)
-	@$(call rewrite,./examples/modules)
-	@$(call rewrite,./examples/monitoring)
+	@$(RUN_TESTS) '$(call suite,generate,./internal/resources/cluster/model)' ./internal/resources/cluster/model -update
+	@$(RUN_TESTS) '$(call suite,generate,./internal/cluster/config/file)' ./internal/cluster/config/file -rewrite
+	@$(RUN_TESTS) '$(call suite,generate,./engine/internal/endpoint/routes)' ./engine/internal/endpoint/routes -update
+	@$(RUN_TESTS) '$(call suite,generate,./engine/internal/server/frontend)' ./engine/internal/server/frontend -update
+	@$(RUN_TESTS) '$(call suite,generate,./test/cluster)' ./test/cluster -update
+	@$(RUN_TESTS) '$(call suite,generate,./examples/modules)' ./examples/modules -update
+	@$(RUN_TESTS) '$(call suite,generate,./examples/monitoring)' ./examples/monitoring -update
 	@$(MAKE) --no-print-directory build
 	@scripts/docs.sh "$(TERRAFORM)" $(BIN)/tfplugindocs
-	@$(call rewrite,./docs/reference)
+	@$(RUN_TESTS) '$(call suite,generate,./docs/reference)' ./docs/reference -update
 
 .PHONY: docs-check
 docs-check: build $(BIN)/dev.tfrc $(BIN)/tfplugindocs ## check that the generated docs are up to date
