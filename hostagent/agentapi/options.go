@@ -163,7 +163,7 @@ type DNSConfig struct {
 
 	UDPAnswerLimit     int   `json:"udp_answer_limit,omitempty" tfsdk:"udp_answer_limit" since:"3" default:"3" min:"1" doc:"Number of instances in a UDP response without EDNS."`
 	EnableTruncate     *bool `json:"enable_truncate,omitempty" tfsdk:"enable_truncate" since:"3" default:"false" doc:"Mark such a response as truncated if there are more, so that the client retries over TCP."`
-	ARecordLimit       int   `json:"a_record_limit,omitempty" tfsdk:"a_record_limit" since:"3" min:"1" doc:"Maximum number of A or AAAA records for a service."`
+	ARecordLimit       int   `json:"a_record_limit,omitempty" tfsdk:"a_record_limit" since:"3" min:"1" doc:"Maximum number of A or AAAA records for a service. By default there is no limit."`
 	DisableCompression *bool `json:"disable_compression,omitempty" tfsdk:"disable_compression" since:"3" default:"false" doc:"Do not compress names."`
 	NodeMetaTXT        *bool `json:"enable_additional_node_meta_txt,omitempty" tfsdk:"enable_additional_node_meta_txt" since:"3" default:"true" doc:"Add node metadata to responses as TXT records."`
 
