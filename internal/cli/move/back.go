@@ -91,7 +91,7 @@ func (m *Mover) lift(ctx context.Context) (migrate.Fence, error) {
 		return m.fleet.Lift(ctx)
 	})
 	if err == nil && fence.Remains() != "" {
-		err = refusal("Consul is still fenced: "+fence.Remains(), removeFence+" Then run the command again.")
+		err = fenceRefusal(fence, "Consul is still fenced: "+fence.Remains(), removeFence)
 	}
 	return fence, err
 }

@@ -170,11 +170,7 @@ func (f *forward) enforce(ctx context.Context) error {
 
 // notEnforced is the refusal of a fence that is not enforced.
 func notEnforced(fence migrate.Fence) error {
-	next := advise(migrateproto.Switching, true, stateOf(fence)).before
-	if fence.Complete() {
-		next = allowReload
-	}
-	return refusal(fence.Gaps(), next+" Then run the command again.")
+	return fenceRefusal(fence, fence.Gaps(), advise(migrateproto.Switching, true, stateOf(fence)).before)
 }
 
 // open copies the last changes and the sessions, and opens Holdfast.

@@ -4,6 +4,7 @@
 package move
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
@@ -65,9 +66,18 @@ func withConsent(command string, c *migrateproto.Consent) string {
 const (
 	addFence    = "Add " + migrate.FenceConfig + " to the configuration of each server of Consul, without a reload."
 	removeFence = "Remove the fence from the configuration of each server of Consul, without a reload."
-	allowReload = "Correct the configuration of those servers, or use a token with agent write."
+	allowReload = "Correct the configuration of each server that refuses the reload, or use a token with agent write."
 	startServer = "Start the servers of Consul that do not respond, or remove them from their cluster."
 )
+
+// fenceRefusal is the refusal after a reload of Consul's servers. No step has an effect on a server that refuses reloads.
+func fenceRefusal(fence migrate.Fence, why, step string) error {
+	next := strings.TrimSpace(step + " Then run the command again.")
+	if slices.ContainsFunc(fence, func(s migrate.FencedServer) bool { return s.Err == nil && s.ReloadErr != nil }) {
+		next = allowReload + " " + next
+	}
+	return refusal(why, next)
+}
 
 // fenceState summarizes a migrate.Fence.
 type fenceState struct {

@@ -4,10 +4,13 @@
 package move
 
 import (
+	"errors"
 	"slices"
 	"strings"
 	"testing"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
@@ -54,6 +57,29 @@ func TestTheNextCommandHasTheConsent(t *testing.T) {
 	} {
 		if got := withConsent(command, consent); got != want {
 			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}
+
+// Without the advice about the reload, the operator would repeat a step that has no effect.
+func TestAdviceAfterAReload(t *testing.T) {
+	t.Parallel()
+	failure := errors.New("failure")
+	for name, tc := range map[string]struct {
+		follower     migrate.FencedServer
+		aboutReloads bool
+	}{
+		"not fenced":              {},
+		"fenced, and refuses":     {migrate.FencedServer{Fenced: true, ReloadErr: failure}, true},
+		"not fenced, and refuses": {migrate.FencedServer{ReloadErr: failure}, true},
+		"does not respond to it":  {migrate.FencedServer{Err: failure, ReloadErr: failure}, false},
+	} {
+		refused, ok := errors.AsType[*agentapi.Error](notEnforced(migrate.Fence{{Leader: true}, tc.follower}))
+		if !ok {
+			t.Fatalf("%s: there is no refusal", name)
+		}
+		if strings.HasPrefix(refused.Next, allowReload) != tc.aboutReloads || !strings.Contains(refused.Next, addFence) {
+			t.Errorf("%s: the next step is %q", name, refused.Next)
 		}
 	}
 }
