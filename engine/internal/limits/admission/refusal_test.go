@@ -28,9 +28,12 @@ func TestEveryRefusalPassesAnExchange(t *testing.T) {
 		"internal/peer/relay/send.go",                  // reads the status of a server
 		"internal/peer/relay/upgrade.go",               // repeats what a server has recorded
 		"internal/server/clientnode/catalog.go",        // reads the status of a server
+		"internal/server/consulfront/attempt.go",       // reads the status of a response
+		"internal/server/consulfront/forward.go",       // the refusals are those of Consul's agent
 		"internal/server/fastpath/conn.go",             // calls Conn.Rejected
 		"internal/server/links/links.go",               // calls Ledger.Record
 		"internal/server/links/status.go",              // the node polls instead, and those requests pass an exchange
+		"internal/service/consulagent/return.go",       // reads the status of Consul's agent
 		"internal/service/servicedef/check.go",         // reads the status of a checked service
 	}
 	refusing := []string{"StatusRequestTimeout", "StatusRequestEntityTooLarge", "StatusTooManyRequests", "StatusRequestHeaderFieldsTooLarge", "Respond", "429"}
