@@ -28,8 +28,8 @@ func TestEveryRefusalPassesAnExchange(t *testing.T) {
 		"internal/peer/relay/send.go",                  // reads the status of a server
 		"internal/peer/relay/upgrade.go",               // repeats what a server has recorded
 		"internal/server/clientnode/catalog.go",        // reads the status of a server
-		"internal/server/consulfront/attempt.go",       // reads the status of a response
-		"internal/server/consulfront/forward.go",       // the refusals are those of Consul's agent
+		"internal/server/consulfront/agent.go",         // reads the status of Consul's agent
+		"internal/server/consulfront/attempt.go",       // exempts only a response of Consul's agent that reaches the client
 		"internal/server/fastpath/conn.go",             // calls Conn.Rejected
 		"internal/server/links/links.go",               // calls Ledger.Record
 		"internal/server/links/status.go",              // the node polls instead, and those requests pass an exchange

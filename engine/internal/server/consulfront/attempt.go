@@ -9,6 +9,7 @@ import (
 	"net/http"
 	"sync/atomic"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
@@ -28,6 +29,7 @@ const (
 // A response that may be a refusal is kept instead. Only abandon may be called concurrently.
 type attempt struct {
 	client http.ResponseWriter
+	to     destination
 	state  atomic.Int32
 
 	header http.Header
@@ -35,8 +37,8 @@ type attempt struct {
 	kept   []byte
 }
 
-func newAttempt(client http.ResponseWriter) *attempt {
-	return &attempt{client: client, header: http.Header{}}
+func newAttempt(client http.ResponseWriter, to destination) *attempt {
+	return &attempt{client: client, to: to, header: http.Header{}}
 }
 
 // abandon discards the response, and reports false if it is too late for that.
@@ -46,6 +48,9 @@ func (a *attempt) abandon() bool { return a.state.CompareAndSwap(pending, abando
 func (a *attempt) commit() bool {
 	if !a.state.CompareAndSwap(pending, committed) {
 		return a.state.Load() == committed
+	}
+	if a.to == toAgent {
+		admission.NoRefusal(a.client) // a status 429 is the agent's
 	}
 	maps.Copy(a.client.Header(), a.header)
 	a.header = a.client.Header()
@@ -63,12 +68,12 @@ func (a *attempt) keeps() bool {
 	return a.state.Load() == pending && (a.status == http.StatusTooManyRequests || a.status == http.StatusServiceUnavailable)
 }
 
-// refusedBy reports whether the response shows that the request had no effect, because the cluster is fenced or closed.
-func (a *attempt) refusedBy(to destination, k kind) bool {
+// hadNoEffect reports whether the response shows that the request had no effect, because the cluster is fenced or closed.
+func (a *attempt) hadNoEffect(k kind) bool {
 	switch {
 	case !a.keeps():
 		return false
-	case to == toNode:
+	case a.to == toNode:
 		return a.status == http.StatusServiceUnavailable && a.header.Get(migrateproto.Header) != ""
 	}
 	return !k.isRead() && migrateproto.IsFenceRefusal(a.status, string(a.kept))

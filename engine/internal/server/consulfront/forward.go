@@ -13,7 +13,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 )
 
 // droppedHeaders are removed besides the hop-by-hop headers. An upgraded connection would carry requests past the node's
@@ -35,7 +34,6 @@ func newForwarder(agent *Agent, log hclog.Logger) http.Handler {
 				"so it forwards only requests that have a verified client certificate")
 			return
 		}
-		admission.NoRefusal(w)                                          // a status 429 is the agent's
 		_ = http.NewResponseController(w).SetWriteDeadline(time.Time{}) // fails only for a test's ResponseWriter
 		proxy.ServeHTTP(paced{w}, r)
 	})

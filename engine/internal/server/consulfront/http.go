@@ -130,7 +130,7 @@ func (x *exchange) try() (route, outcome) {
 }
 
 func (x *exchange) send(via route, to http.Handler) outcome {
-	a := newAttempt(x.w)
+	a := newAttempt(x.w, via.to)
 	ctx, cancel := context.WithCancel(x.r.Context())
 	defer cancel()
 	move := func() {
@@ -147,8 +147,8 @@ func (x *exchange) send(via route, to http.Handler) outcome {
 	}
 	run(to, a, x.request(ctx))
 	x.sent = true
-	if !x.streamed && a.refusedBy(via.to, x.kind) {
-		x.refusal = &attempt{client: x.w, header: a.header, status: a.status, kept: a.kept}
+	if !x.streamed && a.hadNoEffect(x.kind) {
+		x.refusal = &attempt{client: x.w, to: a.to, header: a.header, status: a.status, kept: a.kept}
 		return deferred
 	}
 	if !a.commit() {
