@@ -26,7 +26,7 @@ var unwarned = map[string][]string{
 		"file: content group owner secret_vars template vars", "shell: inline script secret_env valid_exit_codes", "provision: file shell",
 		"gce: block_project_ssh_keys client_ranges client_tags datacenter_ranges datacenter_tags dns_ranges dns_tags external_addresses",
 		"gce: network service_account ssh_ranges ssh_via", "nodes: address instance_id replace_store", "ports: dns", "ssh: user",
-		"consul_agent: ca_file cert_file data_dir dns_address http_address https_address key_file token_file",
+		"consul_agent: cert_file data_dir dns_address http_address https_address key_file",
 		"other_datacenters: ca_file cert_file key_file", "tls: ca_certificates hosts", "templated_policies: template_variables",
 		"provider.ssh: record_host_keys private_key_passphrase", "provider.gce: skip_permission_check",
 	},
@@ -43,7 +43,7 @@ var unwarned = map[string][]string{
 		"gce: firewall_by_service_account kms_key manage_firewall metadata os_login public_key resource_manager_tags tags",
 	},
 	"the credentials and CAs of the environment apply instead": {
-		"backup: credentials_file",
+		"backup: credentials_file", "consul_agent: ca_file token_file",
 		"provider.api: ca_certificate client_certificate client_key endpoints tls_server_name token",
 		"provider.gce: access_token credentials credentials_file external_credentials scopes",
 		"provider.gce: impersonate_service_account impersonate_service_account_delegates",
