@@ -62,6 +62,8 @@ var exempt = []string{
 	// These report measurements, which change continuously and have no index.
 	"/v1/coordinate/datacenters", "/v1/coordinate/nodes", "/v1/coordinate/node/",
 	"/v1/operator/autopilot/health", "/v1/operator/autopilot/state",
+	// This waits for a revision of the move from Consul, which is not an index, and has no X-Consul-Index.
+	"/v1/operator/migration/move",
 	// These are streams.
 	"/v1/agent/monitor", "/v1/agent/metrics/stream", "/v1/snapshot",
 }
