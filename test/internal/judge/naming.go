@@ -91,8 +91,9 @@ func (j *Judge) statusInterval() time.Duration {
 	switch {
 	case !j.mu.oneBadDisk:
 		return 2 * time.Second
-	case slices.ContainsFunc(j.mu.unnamed, func(d *duty) bool { return d.cell.Fault == baddisk.Pauses }):
-		return 0 // a side disk is reported only while its pause holds up a write
+	case slices.ContainsFunc(j.mu.unnamed, func(d *duty) bool { return d.cell.Fault.Delays() }):
+		// A side disk is reported only while a write is late. An interval that is a multiple of the delay could miss every one.
+		return 0
 	}
 	return 500 * time.Millisecond
 }
