@@ -7,6 +7,7 @@ package docs
 
 import (
 	"fmt"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -21,7 +22,10 @@ var (
 	migrateBack    = toRun(migrationRules, "migrate -reverse")
 )
 
-const consulToken = "7b0e5c1a-52d4-4c0b-9f3e-6a1d2c8e4f70"
+const (
+	consulToken = "7b0e5c1a-52d4-4c0b-9f3e-6a1d2c8e4f70"
+	fenceFile   = "zz-fence.hcl"
+)
 
 // startConsul starts Consul with TLS and default-deny ACLs. It returns a shell whose consul command is connected to it.
 func startConsul(t *testing.T, address string) *shell {
@@ -42,9 +46,20 @@ cert_file = "dc1-server-consul-0.pem"
 key_file = "dc1-server-consul-0-key.pem"
 acl { enabled = true, default_policy = "deny", tokens { master = %[2]q } }
 `, address, consulToken))
-	s.start("consul agent -config-file consul.hcl")
+	s.write(fenceFile, "")
+	s.start("consul agent -config-file consul.hcl -config-file " + fenceFile)
 	s.run(fmt.Sprintf("export CONSUL_HTTP_ADDR=https://%s:8501 CONSUL_CACERT=consul-agent-ca.pem CONSUL_HTTP_TOKEN=%s", address, consulToken))
 	return s
+}
+
+// canBeFenced reports whether the shell's Consul is 1.16 or later.
+func canBeFenced(t *testing.T, consul *shell) bool {
+	t.Helper()
+	minor, err := strconv.Atoi(capture(t, consul.run("consul version"), `Consul v1\.(\d+)`))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return minor >= 16
 }
 
 func TestMigration(t *testing.T) {
@@ -60,6 +75,12 @@ func TestMigration(t *testing.T) {
 
 	s.follow(planMigration)
 	s.fails("holdfast kv get app/greeting")
+	if canBeFenced(t, consul) {
+		consul.write(fenceFile, ref{guide("migrate-from-consul"), "write_rate"}.find(t).Text)
+		consul.run("consul reload")
+	} else {
+		s.replace("readable -follow", "readable -follow -allow-unfenced")
+	}
 	s.answer = ""
 	s.follow(migrate)
 	s.expect("holdfast kv get -token-file consul.token app/greeting", "migrated")
@@ -69,6 +90,7 @@ func TestMigration(t *testing.T) {
 	s.expect("holdfast kv get app/greeting", "migrated")
 
 	s.run("holdfast kv put app/greeting changed")
+	consul.write(fenceFile, "")
 	s.follow(migrateBack)
 	consul.expect("consul kv get app/greeting", "changed")
 }
