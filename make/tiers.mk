@@ -23,6 +23,8 @@ suite-programs      := testconsul testoperations testdocs testundo testmove test
 suite-release-files := testupgrade testimage
 
 NIGHTLY_TARGETS = $(foreach name,$(or $(SUITES),$(NIGHTLY_SUITES)),$(if $(filter $(name),$(NIGHTLY_SUITES)),$($(name)),$(name)))
+# This runs before all others, because migrate refuses a switch if a busy machine makes the pause outlast a session.
+ALONE_LIST  = testmove
 # Three lists of similar duration run side by side. Only the first mostly computes; the others mostly wait for processes.
 FIRST_LIST  = $(suite-plain) $(suite-simulator) $(suite-release-files)
 SECOND_LIST = $(suite-processes) $(suite-machines)
@@ -72,9 +74,9 @@ test-all: test ## the same as make test TIER=full
 	@:
 
 nightly: deps-race $(BIN)/testreport ## only the suites that the nightly tier adds, or with TIER=release that tier; continues after a failure (SUITES="suite-machines fuzz")
-	@$(NIGHTLY_ENV) HOLDFAST_SAMPLE=$(SAMPLE) MAKE="$(MAKE)" scripts/nightly.sh $(BIN)/nightly \
+	@$(NIGHTLY_ENV) HOLDFAST_SAMPLE=$(SAMPLE) MAKE="$(MAKE)" scripts/nightly.sh $(BIN)/nightly $(filter $(ALONE_LIST),$(NIGHTLY_TARGETS)) -- \
 	  $(filter $(FIRST_LIST),$(NIGHTLY_TARGETS)) -- $(filter $(SECOND_LIST),$(NIGHTLY_TARGETS)) -- \
-	  $(filter-out $(FIRST_LIST) $(SECOND_LIST),$(NIGHTLY_TARGETS))
+	  $(filter-out $(ALONE_LIST) $(FIRST_LIST) $(SECOND_LIST),$(NIGHTLY_TARGETS))
 
 $(NIGHTLY_SUITES):
 	@$(MAKE) --no-print-directory nightly SUITES=$@

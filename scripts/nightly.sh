@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
-# Runs lists of make targets side by side, each in its order. It skips those that have already passed on this commit
-# with this sample, and never retries a failure.
+# Runs the first list of make targets alone, and then the other lists side by side, each in its order. It skips the
+# targets that have already passed on this commit with this sample, and never retries a failure.
 # Usage: HOLDFAST_SWEEP=EXTENT HOLDFAST_SAMPLE=SEED nightly.sh DIRECTORY [TARGET...] [-- [TARGET...]]...
 set -uo pipefail
 
@@ -59,7 +59,15 @@ run_lists() {
   done
   run_in_turn "${first[@]}" >&3 3>&- | if shift; then run_lists "$@"; fi
 }
-run_lists "$@" 3>&1
+
+run_all() {
+  while [ $# -gt 0 ] && [ "$1" != -- ]; do
+    run_in_turn "$1"
+    shift
+  done
+  if shift; then run_lists "$@" 3>&1; fi
+}
+run_all "$@"
 
 failed=() summary=()
 for target in "$@"; do
