@@ -109,3 +109,20 @@ func TestLeadershipSkipsFutureNonVoters(t *testing.T) {
 		c.awaitVoters("a", "a b c")
 	})
 }
+
+// When all voters are to lose their votes, the leader must stay until it has promoted a successor.
+func TestAllVotersAreReplacedAtOnce(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Servers: 6, Configure: patient})
+		for _, voters := range []string{"a b c", "d e f"} {
+			for _, name := range c.Names() {
+				if err := c.Node(name).SetServers(withVoters(c.servers, voters)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			c.awaitVoters("d", voters)
+			c.Put("d", "k", voters)
+		}
+	})
+}

@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -172,7 +173,8 @@ func (m *Manager) replacedBy(id string) {
 
 // lead makes the next change, if one is due.
 func (a *autopilot) lead(v *replica.LeaderInfo) {
-	if !a.m.votes.Load() && len(a.m.voterNodes()) > 1 { // the only voter has to admit a successor first
+	resigns := !a.m.votes.Load()
+	if resigns && a.hasSuccessor() {
 		err := a.m.r.TransferLeader(a.m.ctx, replica.Transfer{Why: "this server is being demoted to a non-voter"})
 		if err != nil && !errors.Is(err, contract.ErrRefused) { // without a successor, the next round tries again
 			a.m.log.Warn("leadership transfer failed", "error", err)
@@ -185,6 +187,12 @@ func (a *autopilot) lead(v *replica.LeaderInfo) {
 	defer a.changing.Release(1)
 	now := time.Now()
 	requests := a.asking(now)
+	if resigns { // the other voters keep their votes too, until a successor has one
+		voters := a.m.voterNodes()
+		requests = slices.DeleteFunc(requests, func(s quorum.Server) bool {
+			return !s.Voter && !s.Leaves && slices.Contains(voters, s.Node)
+		})
+	}
 	observe := func() *quorum.Membership { return a.view(v, time.Now()) }
 	rules := a.currentRules()
 	if now.Before(a.noDemoteUntil) {
@@ -209,6 +217,32 @@ func (a *autopilot) lead(v *replica.LeaderInfo) {
 	a.mu.Lock()
 	a.mu.why = why
 	a.mu.Unlock()
+}
+
+// hasSuccessor reports whether another voter responds, and keeps its vote. Voters that all lose their votes would pass leadership
+// back and forth, and never admit the servers that replace them.
+func (a *autopilot) hasSuccessor() bool {
+	m := a.m
+	ctx, cancel := context.WithTimeout(m.ctx, peernet.HandshakeTimeout)
+	defer cancel()
+	voters := m.voterNodes()
+	var found atomic.Bool
+	var wg sync.WaitGroup
+	for _, s := range m.others.all() {
+		if !slices.Contains(voters, s.Name) {
+			continue
+		}
+		wg.Go(func() {
+			response, err := m.greet(ctx, s.Name, s.Address)
+			resigns := response.Asks && !response.Voter
+			if err == nil && !resigns {
+				found.Store(true)
+				cancel() // a voter that is down must not delay the transfer
+			}
+		})
+	}
+	wg.Wait()
+	return found.Load()
 }
 
 // nextVerified is like quorum.Next, but drops the requests that verify refuses, so that they block no other change.
