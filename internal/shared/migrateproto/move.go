@@ -21,7 +21,7 @@ import (
 // fenced before Switched begins, and until it has ended.
 
 // MovePath is the route of the move. GET returns the Move, and PUT takes a Step and returns the new Move. A client node may read
-// it for itself without a token. With ?index=REVISION&wait=1m, GET waits up to MoveWait for a higher revision.
+// it for itself without a token. With ?index=REVISION, GET waits up to MoveWait for a higher revision.
 const MovePath = Path + "/move"
 
 // MoveWait is how long a read of MovePath waits.

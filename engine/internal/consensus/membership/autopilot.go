@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -173,13 +172,15 @@ func (m *Manager) replacedBy(id string) {
 
 // lead makes the next change, if one is due.
 func (a *autopilot) lead(v *replica.LeaderInfo) {
-	resigns := !a.m.votes.Load()
-	if resigns && a.hasSuccessor() {
-		err := a.m.r.TransferLeader(a.m.ctx, replica.Transfer{Why: "this server is being demoted to a non-voter"})
-		if err != nil && !errors.Is(err, contract.ErrRefused) { // without a successor, the next round tries again
-			a.m.log.Warn("leadership transfer failed", "error", err)
+	if !a.m.votes.Load() && len(a.m.voterNodes()) > 1 {
+		err := a.m.r.TransferLeader(a.m.ctx, replica.Transfer{Why: "this server is being demoted to a non-voter", Prepare: a.verifySuccessor})
+		if err == nil {
+			return
 		}
-		return
+		if !errors.Is(err, contract.ErrRefused) { // without a successor, this server has to admit one first
+			a.m.log.Warn("leadership transfer failed", "error", err)
+			return
+		}
 	}
 	if a.changing.Acquire(a.m.ctx, 1) != nil {
 		return
@@ -187,12 +188,6 @@ func (a *autopilot) lead(v *replica.LeaderInfo) {
 	defer a.changing.Release(1)
 	now := time.Now()
 	requests := a.asking(now)
-	if resigns { // the other voters keep their votes too, until a successor has one
-		voters := a.m.voterNodes()
-		requests = slices.DeleteFunc(requests, func(s quorum.Server) bool {
-			return !s.Voter && !s.Leaves && slices.Contains(voters, s.Node)
-		})
-	}
 	observe := func() *quorum.Membership { return a.view(v, time.Now()) }
 	rules := a.currentRules()
 	if now.Before(a.noDemoteUntil) {
@@ -219,30 +214,22 @@ func (a *autopilot) lead(v *replica.LeaderInfo) {
 	a.mu.Unlock()
 }
 
-// hasSuccessor reports whether another voter responds, and keeps its vote. Voters that all lose their votes would pass leadership
-// back and forth, and never admit the servers that replace them.
-func (a *autopilot) hasSuccessor() bool {
-	m := a.m
-	ctx, cancel := context.WithTimeout(m.ctx, peernet.HandshakeTimeout)
+// verifySuccessor returns contract.ErrRefused unless a voter keeps its vote. Voters that all lose theirs would otherwise pass
+// leadership back and forth, and never admit the servers that replace them.
+func (a *autopilot) verifySuccessor(s raft.Server) error {
+	ctx, cancel := context.WithTimeout(a.m.ctx, peernet.HandshakeTimeout)
 	defer cancel()
-	voters := m.voterNodes()
-	var found atomic.Bool
-	var wg sync.WaitGroup
-	for _, s := range m.others.all() {
-		if !slices.Contains(voters, s.Name) {
-			continue
-		}
-		wg.Go(func() {
-			response, err := m.greet(ctx, s.Name, s.Address)
-			resigns := response.Asks && !response.Voter
-			if err == nil && !resigns {
-				found.Store(true)
-				cancel() // a voter that is down must not delay the transfer
-			}
-		})
+	id := string(s.ID)
+	response, err := a.m.greet(ctx, peernet.NodeOf(id), string(s.Address))
+	switch {
+	case errors.Is(err, peernet.ErrRejected): // its version has no hello, and no demotion
+		return nil
+	case err != nil:
+		return fmt.Errorf("%w: server %s is unreachable: %w", contract.ErrRefused, id, err)
+	case !response.Voter:
+		return fmt.Errorf("%w: server %s is being demoted too", contract.ErrRefused, id)
 	}
-	wg.Wait()
-	return found.Load()
+	return nil
 }
 
 // nextVerified is like quorum.Next, but drops the requests that verify refuses, so that they block no other change.
@@ -324,7 +311,7 @@ func (a *autopilot) view(leads *replica.LeaderInfo, now time.Time) *quorum.Membe
 		a.term, a.termStart, a.healthySince = leads.Term, now, map[string]time.Time{}
 	}
 	m := a.m
-	v := &quorum.Membership{Self: m.r.ID(), Health: map[string]quorum.Health{}}
+	v := &quorum.Membership{Self: m.r.ID(), Resigns: !m.votes.Load(), Health: map[string]quorum.Health{}}
 	commit := m.r.Raft().Load().CommitIndex()
 	maxSilent, maxBehind := caughtUpLimits(a.rules, a.settings())
 	for _, s := range m.r.Raft().Recorded() {

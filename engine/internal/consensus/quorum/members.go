@@ -53,6 +53,8 @@ type Membership struct {
 	Health  map[string]Health
 	// Requests are the servers that request to join, or to gain or lose their vote.
 	Requests []Server
+	// Resigns means that the leader is to lose its own vote, and has found no successor.
+	Resigns bool
 }
 
 // Rules are the thresholds for automatic membership changes.
@@ -260,6 +262,10 @@ func (v *Membership) promote(is, wanted Server, r Rules) (Change, string) {
 		return Change{}, ""
 	case is.Voter && wanted.Leaves && v.voters() <= LeastVoters:
 		return Change{}, fmt.Sprintf("the cluster has %s, and fewer than %d cannot tolerate a failure", plural.Count(v.voters(), "voter"), LeastVoters)
+	case is.Voter && !wanted.Leaves && v.Resigns:
+		return Change{}, "the leader is being demoted too: both keep their votes until another server can lead"
+	case is.Voter && v.voters() <= LeastVoters && v.awaitsVote():
+		return Change{}, "it keeps its vote until the servers that are joining have theirs"
 	case is.Voter:
 		return v.resign(is, r)
 	}
@@ -274,6 +280,14 @@ func (v *Membership) promote(is, wanted Server, r Rules) (Change, string) {
 		return Change{}, "with it as a voter the responding servers would not form a quorum: bring another server back first"
 	}
 	return Change{Kind: Vote, Server: is}, ""
+}
+
+// awaitsVote reports whether a server requests a vote that it does not have yet.
+func (v *Membership) awaitsVote() bool {
+	return slices.ContainsFunc(v.Requests, func(wanted Server) bool {
+		votes := slices.ContainsFunc(v.Servers, func(is Server) bool { return is.ID == wanted.ID && is.Voter })
+		return wanted.Voter && !votes
+	})
 }
 
 func (v *Membership) voters() (n int) {

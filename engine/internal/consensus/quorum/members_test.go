@@ -205,3 +205,28 @@ func TestChangeNamesItsRequest(t *testing.T) {
 		t.Errorf("got %+v", got)
 	}
 }
+
+// In each case, b requests to lose its vote, and e has not caught up yet.
+func TestDemotionWaitsForSuccessors(t *testing.T) {
+	three := []Server{voter("a"), voter("b"), voter("c"), nonvoter("e")}
+	four := []Server{voter("a"), voter("b"), voter("c"), voter("d"), nonvoter("e")}
+	resigning, joining := nonvoter("b"), voter("e")
+	leaving := resigning
+	leaving.Leaves = true
+	for name, tc := range map[string]struct {
+		view Membership
+		why  string // empty if b is demoted
+	}{
+		"no server is joining":             {Membership{Servers: three, Requests: []Server{resigning}}, ""},
+		"two voters would remain":          {Membership{Servers: three, Requests: []Server{resigning, joining}}, "are joining"},
+		"three voters remain":              {Membership{Servers: four, Requests: []Server{resigning, joining}}, ""},
+		"the leader resigns too":           {Membership{Servers: four, Requests: []Server{resigning}, Resigns: true}, "can lead"},
+		"a server that leaves cannot wait": {Membership{Servers: four, Requests: []Server{leaving}, Resigns: true}, ""},
+	} {
+		tc.view.Self = "a"
+		got, why := Next(&tc.view, testRules)
+		if (got.Kind == Demote) != (tc.why == "") || !strings.Contains(why["b"], tc.why) {
+			t.Errorf("%s: got %+v and %q, want the reason %q", name, got, why["b"], tc.why)
+		}
+	}
+}
