@@ -177,10 +177,14 @@ func (a *autopilot) lead(v *replica.LeaderInfo) {
 		if err == nil {
 			return
 		}
-		if !errors.Is(err, contract.ErrRefused) { // without a successor, this server has to admit one first
+		if !errors.Is(err, contract.ErrRefused) {
 			a.m.log.Warn("leadership transfer failed", "error", err)
 			return
 		}
+		if current := a.m.r.LeaderInfo(); !current.Ready || current.Term != v.Term {
+			return
+		}
+		// There is no successor, so this server has to admit one first.
 	}
 	if a.changing.Acquire(a.m.ctx, 1) != nil {
 		return
