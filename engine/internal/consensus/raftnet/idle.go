@@ -28,7 +28,9 @@ const maxUnused = 5 * time.Second
 func (p *pipeline) mayOmit(req *raft.AppendEntriesRequest) bool {
 	now := time.Now()
 	works := p.ctx.Err() == nil && now.Sub(p.used) < maxUnused
-	return works && p.t.idle.of(p.id).covers(req, now, min(p.t.leaseTime, maxReadLease))
+	// A leadership transfer requests appends in a loop until the follower has all entries. Only the window slows that loop down.
+	complete := p.acknowledged.Load() >= req.PrevLogEntry
+	return works && complete && p.t.idle.of(p.id).covers(req, now, min(p.t.leaseTime, maxReadLease))
 }
 
 // confirmations are the latest responses to heartbeats. The zero value is ready to use.

@@ -213,7 +213,7 @@ func TestAcknowledgementsStayRecentWithLongTimeouts(t *testing.T) {
 	})
 }
 
-func TestFailedPipelineOmitsNothing(t *testing.T) {
+func TestOnlyCompleteWorkingPipelineOmits(t *testing.T) {
 	withPipeline(t, func(t *testing.T, p *piped) {
 		p.leaseTime = maxReadLease
 		p.write(appendOf(0, 1, 1))
@@ -222,9 +222,18 @@ func TestFailedPipelineOmitsNothing(t *testing.T) {
 		empty := appendOf(1, 0, 0)
 		empty.LeaderCommitIndex = 1
 		pipe := p.pipe.(*pipeline)
+		if pipe.mayOmit(empty) {
+			t.Error("a leadership transfer would spin until the follower has acknowledged its entry")
+		}
+		p.accept(0, 1)
+		if p.response() == nil {
+			t.Fatal("raft has received no acknowledgement")
+		}
+		synctest.Wait()
 		if !pipe.mayOmit(empty) {
 			t.Error("a working pipeline repeats a confirmed commit index")
 		}
+		p.write(appendOf(1, 1, 1))
 		rpc, _ := p.next()
 		rpc.Respond(nil, raft.ErrUnsupportedProtocol)
 		synctest.Wait()

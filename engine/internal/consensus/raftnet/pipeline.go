@@ -6,6 +6,7 @@ package raftnet
 import (
 	"context"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -45,6 +46,8 @@ type pipeline struct {
 	sent      chan *pipelined        // send → receive; the window keeps it from filling; never closed
 	responses chan raft.AppendFuture // receive → raft; unbuffered; never closed
 	committed chan struct{}          // Transport.Committed → announce; depth 1; never closed
+
+	acknowledged atomic.Uint64 // the last entry whose acknowledgement raft has received
 
 	// turn is held while sending, and guards last and used. It is a channel because its holder waits for the window.
 	turn chan struct{}
@@ -162,6 +165,7 @@ func (p *pipeline) receive() {
 		if !success {
 			return // raft reads no further response
 		}
+		p.acknowledged.Store(endOf(f.req).Index)
 		p.window.Release(weightOf(f.req))
 	}
 }
