@@ -30,7 +30,8 @@ type endpoint struct {
 }
 
 func (m *machine) endpoint(url string, config *tls.Config) *endpoint {
-	transport := &http.Transport{DialContext: m.DialContext, TLSClientConfig: config}
+	// Many endpoints serve one request, and Consul accepts only 200 connections from an address.
+	transport := &http.Transport{DialContext: m.DialContext, TLSClientConfig: config, IdleConnTimeout: 10 * time.Second}
 	m.t.Cleanup(transport.CloseIdleConnections)
 	return &endpoint{t: m.t, url: url, header: http.Header{}, client: &http.Client{Transport: transport, Timeout: patience}}
 }
