@@ -100,6 +100,7 @@ func report(in io.Reader, out, skipped io.Writer) error {
 			if e.Test == "" && len(output) > 0 {
 				fmt.Fprint(out, output[len(output)-1])
 			}
+			tests[""] = append(tests[""], afterVerdict(output)...)
 			delete(tests, e.Test)
 		case "skip":
 			if e.Test != "" { // otherwise a package without tests
@@ -128,6 +129,16 @@ var (
 	// A message of the test's own file, as opposed to one of a harness.
 	asserted = regexp.MustCompile(`^\s+\S+_test\.go:\d+: `)
 )
+
+// afterVerdict returns the output that follows the last line of a test that has passed. It belongs to the package: if the process
+// exits early, go test attributes its last words to the test that finished before.
+func afterVerdict(output []string) []string {
+	verdict := slices.IndexFunc(output, func(line string) bool { return strings.HasPrefix(line, "--- PASS: ") })
+	if verdict < 0 {
+		return nil
+	}
+	return output[verdict+1:]
+}
 
 // recap repeats the messages of a failed test if a long log follows them, so that the end of the output has the reason.
 func recap(output []string) string {

@@ -44,6 +44,11 @@ func TestReport(t *testing.T) {
 			events: []event{output("TestA", "panic: test timed out\n"), output("", "FAIL p\n"), end("", "fail")},
 			out:    "panic: test timed out\nFAIL p\n",
 		},
+		"the reason for an early exit is shown": {
+			events: []event{output("TestA", "--- PASS: TestA\n"), output("TestA", "time stands still\n"), end("TestA", "pass"),
+				output("", "FAIL p\n"), end("", "fail")},
+			out: "time stands still\nFAIL p\n",
+		},
 		"a compiler error is shown": {
 			events: []event{{Action: "build-output", Output: "undefined: x\n"}},
 			out:    "undefined: x\n",
