@@ -131,7 +131,12 @@ func (c *appendConn) roundTrip(req *raft.AppendEntriesRequest, resp *raft.Append
 func (t *Transport) send(id raft.ServerID, addr raft.ServerAddress, req *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	t.stores.sending(id, req)
 	viaRaft := func() error { return t.NetworkTransport.AppendEntries(id, target(id, addr), req, resp) }
-	if isHeartbeat(req) || t.dial == nil {
+	if isHeartbeat(req) {
+		end := t.heartbeats.begin(id)
+		defer end()
+		return viaRaft()
+	}
+	if t.dial == nil {
 		return viaRaft()
 	}
 	to := peernet.Peer{ID: string(id), Addr: string(addr)}

@@ -46,17 +46,18 @@ var errSuperseded = errors.New("a newer term has started: the sender no longer l
 type Transport struct {
 	*raft.NetworkTransport
 	dependencies
-	started   time.Time
-	acks      ackHistory // of the other servers
-	appends   *appendConns
-	pipelines pipelineSet
-	trips     roundTrips
-	stores    storeTimes
-	idle      confirmations
-	ballot    ballot
-	campaign  campaign
-	timer     electionTimer
-	votersOf  atomic.Pointer[raft.Server] // identifies the configuration whose voters the lease has, by the address of its first element
+	started    time.Time
+	acks       ackHistory // of the other servers
+	appends    *appendConns
+	pipelines  pipelineSet
+	heartbeats heartbeatsInFlight
+	trips      roundTrips
+	stores     storeTimes
+	idle       confirmations
+	ballot     ballot
+	campaign   campaign
+	timer      electionTimer
+	votersOf   atomic.Pointer[raft.Server] // identifies the configuration whose voters the lease has, by the address of its first element
 
 	requests chan raft.RPC // admit, deliver, deliverExclusively → raft; unbuffered; never closed
 	ctx      context.Context
@@ -325,11 +326,6 @@ func (t *Transport) header() raft.RPCHeader {
 	return raft.RPCHeader{ProtocolVersion: raft.ProtocolVersionMax, ID: []byte(t.lease.self), Addr: t.EncodePeer(t.lease.self, raft.ServerAddress(t.address))}
 }
 
-// ForceElection makes a follower start an election as in a leadership transfer, even while raft's main loop hangs.
-func (t *Transport) ForceElection(to raft.Server) error {
-	return t.TimeoutNow(to.ID, to.Address, &raft.TimeoutNowRequest{RPCHeader: t.header()}, new(raft.TimeoutNowResponse))
-}
-
 // Consumer implements raft.Transport.
 func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 
@@ -387,11 +383,6 @@ func (t *Transport) RequestPreVote(id raft.ServerID, addr raft.ServerAddress, ar
 		return err
 	}
 	return t.requestPreVote(id, addr, args, resp)
-}
-
-// TimeoutNow implements raft.Transport.
-func (t *Transport) TimeoutNow(id raft.ServerID, addr raft.ServerAddress, args *raft.TimeoutNowRequest, resp *raft.TimeoutNowResponse) error {
-	return t.NetworkTransport.TimeoutNow(id, target(id, addr), args, resp)
 }
 
 // mayVote returns nil if this server may vote for a candidate.
