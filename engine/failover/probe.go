@@ -47,12 +47,13 @@ const (
 // A health is the known state of a side disk. The Side's mutex guards it.
 type health struct {
 	probing inFlight
-	known   bool      // at least one probe has completed
-	err     error     // error of the latest probe, or of a later write
-	used    time.Time // time of the latest successful write
-	syncs   recent    // latencies of probes and journal writes
-	wanted  bool      // a log depends on a current latency
-	mounts  uint64    // how often the path has led to another file system
+	known   bool          // at least one probe has completed
+	err     error         // error of the latest probe, or of a later write
+	used    time.Time     // time of the latest successful write
+	syncs   recent        // latencies of probes and journal writes
+	latest  time.Duration // how long the latest successful probe or write took, less the allowance for its size
+	wanted  bool          // a log depends on a current latency
+	mounts  uint64        // how often the path has led to another file system
 }
 
 // Err returns the error of the latest probe or write. It is nil for a disk that is healthy or stalled.
@@ -73,6 +74,13 @@ func (s *Side) stalled(patience time.Duration) bool {
 		}
 	}
 	return s.mu.health.probing.age(now) > max(patience, probeTimeout)
+}
+
+// wasLate reports whether the latest successful probe or write took longer than patience, plus an allowance for its size.
+func (s *Side) wasLate(patience time.Duration) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.mu.health.latest > patience
 }
 
 // latency returns the recent duration of a sync.
@@ -186,7 +194,8 @@ func (s *Side) probe(file vfs.File) vfs.File {
 	h.probing, h.known = inFlight{}, true
 	if h.err = sideAdvice(s.dir, err); err == nil {
 		h.used = s.clock.now()
-		h.syncs.add(h.used.Sub(start))
+		h.latest = h.used.Sub(start)
+		h.syncs.add(h.latest)
 	}
 	return file
 }

@@ -231,6 +231,7 @@ func (s *Side) writeBatch(j *journal, batch []*journalWrite) {
 func (s *Side) wrote(j *journal, took time.Duration, errs []error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	allowance := perByte(j.writing.bytes)
 	j.writing = inFlight{}
 	for f := range j.wrote {
 		f.outstanding = false
@@ -246,6 +247,7 @@ func (s *Side) wrote(j *journal, took time.Duration, errs []error) {
 	}
 	if len(j.wrote) > 0 {
 		s.mu.health.used = s.clock.now()
+		s.mu.health.latest = took - allowance
 		s.mu.health.syncs.add(took)
 	}
 }

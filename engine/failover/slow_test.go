@@ -247,6 +247,31 @@ func sharing(t *testing.T, logs int, change ...func(*Config)) []*machine {
 	return all
 }
 
+// A slow side disk stays late between its writes, until one returns in time.
+func TestSideStaysLate(t *testing.T) {
+	inBubble(t, func(t *testing.T, m *machine) {
+		expect := func(when string, want bool) {
+			t.Helper()
+			if s := m.log.Status(); !failedOver(s) || !s.Sides[0].Healthy || s.Sides[0].Late != want {
+				t.Errorf("%s: want a failover to a responsive disk with Late = %t, got %+v", when, want, s)
+			}
+		}
+		m.load(5*time.Millisecond, time.Second)
+		data := m.stall.Hang(onData, vfstest.Before)
+		defer data.Release()
+		m.load(5*time.Millisecond, time.Second)
+		expect("after timely writes", false)
+
+		m.flushes(0, 250*time.Millisecond)
+		m.load(5*time.Millisecond, time.Second)
+		expect("after slow writes", true)
+
+		m.flushes(0, 0)
+		m.load(5*time.Millisecond, time.Second)
+		expect("after the disk has recovered", false)
+	})
+}
+
 // Logs that share a slow side disk do not wait for each other's syncs.
 func TestSlowSharedSide(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

@@ -70,6 +70,7 @@ type Budget struct {
 type SideStatus struct {
 	Path    string
 	Healthy bool
+	Late    bool          // the log has failed over, and the latest write to this disk did not return in time
 	Armed   bool          // it is recorded on the primary, may be written, and is required at startup
 	Free    int64         // unused bytes of the log's budget
 	Err     string        // why it is unhealthy or disarmed, or the error of its journal
@@ -124,6 +125,7 @@ func (l *Log) sideStatusLocked(b *Budget) SideStatus {
 		trouble = l.checkMountLocked(l.side.mounts())
 	}
 	s := SideStatus{Path: l.side.Dir(), Healthy: trouble == nil, Armed: a.armed, Hung: l.side.Overdue()}
+	s.Late = l.mu.mode.failedOver && l.mu.sideErr == nil && l.side.wasLate(l.sideLimitLocked())
 	var makeErr error
 	if a.journal != nil {
 		var used int64

@@ -116,8 +116,8 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: a side disk is unhealthy"
           description: >-
-            The side disk is full, read-only, stalled or missing, so the log cannot fail over. Writes continue. After a crash, the engine may need
-            that disk to start.
+            The side disk is full, read-only, slow, stalled or missing, so the log cannot rely on it. Writes continue while the data disk works. After
+            a crash, the engine may need that disk to start.
             {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='side_disk_unhealthy'} or health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='failover_off',variant='bad_side'})" $labels.cluster $labels.node | query }}
             Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
             {{- else }}

@@ -114,6 +114,7 @@ type side struct {
 	TimeLeftNS    int64  `tfsdk:"time_left_ns"`
 	DataDiskFirst bool   `tfsdk:"data_disk_first"`
 	ShortOfSpace  bool   `tfsdk:"short_of_space"`
+	Late          bool   `tfsdk:"late"`
 	Alarm         bool   `tfsdk:"alarm"`
 	Error         string `tfsdk:"error"`
 }
@@ -208,7 +209,7 @@ func describeFailover(f api.Failover) failover {
 		d.Sides = append(d.Sides, side{
 			Path: s.Path, Device: s.Device, Healthy: s.Healthy, Armed: s.Armed, FreeBytes: s.FreeBytes,
 			JournalBytes: s.JournalBytes, BudgetBytes: s.BudgetBytes, TimeLeftNS: s.TimeLeftNS, Alarm: s.Alarm, Error: s.Error,
-			DataDiskFirst: s.DataDiskFirst, ShortOfSpace: s.ShortOfSpace,
+			DataDiskFirst: s.DataDiskFirst, ShortOfSpace: s.ShortOfSpace, Late: s.Late,
 		})
 	}
 	return d

@@ -58,7 +58,7 @@ func sideDisks(s *api.Store) (all []Finding) {
 		switch {
 		case !side.Armed:
 			all = append(all, off)
-		case !side.Healthy:
+		case !side.Healthy || side.Late:
 			all = append(all, Finding{Kind: SideUnhealthy, Severity: Warning, Transient: true,
 				Summary: fmt.Sprintf("the side disk %s does not respond in time", side.Path), Detail: cmp.Or(side.Error, "its last writes were late"),
 				Remedy: RemedySideUnhealthy})

@@ -28,14 +28,15 @@ func TestVariants(t *testing.T) {
 		fault func(cluster)
 		want  string
 	}{
-		"raft has not started":            {waits("Waiting"), "joining/unready"},
-		"a joining server serves":         {waits("Follower"), "joining/"},
-		"a slow side disk is almost full": {side(api.Side{Armed: true, Alarm: true}), "side_disk_full/ side_disk_unhealthy/"},
-		"a slow side disk fills":          {side(api.Side{Armed: true, TimeLeftNS: int64(time.Minute)}), "side_disk_full/running_out side_disk_unhealthy/"},
-		"an unarmed side disk is full":    {side(api.Side{Alarm: true}), "side_disk_full/ failover_off/bad_side"},
-		"a full side disk lacks space":    {side(api.Side{Armed: true, Healthy: true, Alarm: true, ShortOfSpace: true}), "side_disk_full/"},
-		"both checksums fail":             {verified(api.Verification{ReadChecksumFailures: 1, WriteChecksumFailures: 1}), "log_corrupt/ log_corrupt/received"},
-		"the file is repaired":            {verified(api.Verification{ReadChecksumFailures: 1, WriteChecksumFailures: 1, RepairedFailures: 1}), "log_corrupt/received"},
+		"raft has not started":               {waits("Waiting"), "joining/unready"},
+		"a joining server serves":            {waits("Follower"), "joining/"},
+		"a slow side disk is almost full":    {side(api.Side{Armed: true, Alarm: true}), "side_disk_full/ side_disk_unhealthy/"},
+		"a slow side disk fills":             {side(api.Side{Armed: true, TimeLeftNS: int64(time.Minute)}), "side_disk_full/running_out side_disk_unhealthy/"},
+		"a side disk is between late writes": {side(api.Side{Armed: true, Healthy: true, Late: true}), "side_disk_unhealthy/"},
+		"an unarmed side disk is full":       {side(api.Side{Alarm: true}), "side_disk_full/ failover_off/bad_side"},
+		"a full side disk lacks space":       {side(api.Side{Armed: true, Healthy: true, Alarm: true, ShortOfSpace: true}), "side_disk_full/"},
+		"both checksums fail":                {verified(api.Verification{ReadChecksumFailures: 1, WriteChecksumFailures: 1}), "log_corrupt/ log_corrupt/received"},
+		"the file is repaired":               {verified(api.Verification{ReadChecksumFailures: 1, WriteChecksumFailures: 1, RepairedFailures: 1}), "log_corrupt/received"},
 	} {
 		c := newCluster()
 		tc.fault(c)

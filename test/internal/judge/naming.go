@@ -91,9 +91,8 @@ func (j *Judge) statusInterval() time.Duration {
 	switch {
 	case !j.mu.oneBadDisk:
 		return 2 * time.Second
-	case slices.ContainsFunc(j.mu.unnamed, func(d *duty) bool { return d.cell.Fault.Delays() }):
-		// A side disk is reported only while a write is late. An interval that is a multiple of the delay could miss every one.
-		return 0
+	case slices.ContainsFunc(j.mu.unnamed, func(d *duty) bool { return d.cell.Fault == baddisk.Pauses }):
+		return 0 // a side disk is reported only from a pause until its next timely write
 	}
 	return 500 * time.Millisecond
 }

@@ -246,7 +246,7 @@ func (l *Log) failoverStatus() api.Failover {
 	}
 	for _, of := range s.Sides {
 		f.Sides = append(f.Sides, api.Side{
-			Path: of.Path, Healthy: of.Healthy, Armed: of.Armed, JournalBytes: s.Budget.Used, BudgetBytes: s.Budget.Bytes,
+			Path: of.Path, Healthy: of.Healthy, Late: of.Late, Armed: of.Armed, JournalBytes: s.Budget.Used, BudgetBytes: s.Budget.Bytes,
 			Alarm: s.Budget.Alarm, TimeLeftNS: s.Budget.TimeLeft.Nanoseconds(), Error: of.Err,
 		})
 	}

@@ -98,7 +98,7 @@ func (g *failoverGauges) set(s *failover.Status) {
 	g.active.SetBool(s.Active == "secondary")
 	healthy, armed := len(s.Sides) > 0, len(s.Sides) > 0
 	for _, side := range s.Sides {
-		healthy, armed = healthy && side.Healthy, armed && side.Armed
+		healthy, armed = healthy && side.Healthy && !side.Late, armed && side.Armed
 	}
 	g.healthy.SetBool(healthy)
 	g.armed.SetBool(armed)

@@ -61,7 +61,7 @@ var named = []Alert{
 		Name: "HoldfastSideUnhealthy", Severity: health.Warning, For: "1m",
 		Findings: []Match{{Kind: health.SideUnhealthy}, {Kind: health.FailoverOff, Variants: []health.Variant{health.BadSide}}},
 		Summary:  "a side disk is unhealthy",
-		Meaning:  "The side disk is full, read-only, stalled or missing, so the log cannot fail over. Writes continue. After a crash, the engine may need that disk to start.",
+		Meaning:  "The side disk is full, read-only, slow, stalled or missing, so the log cannot rely on it. Writes continue while the data disk works. After a crash, the engine may need that disk to start.",
 		Remedy:   health.RemedySideUnhealthy,
 		Guide:    link{"A side disk is lost", "guides/repair.md#a-side-disk-is-lost"},
 	},
