@@ -373,6 +373,6 @@ type Side struct {
 	// ShortOfSpace means that the side disk has too little free space to bridge a stall.
 	ShortOfSpace bool `json:"short_of_space,omitempty"`
 	// Late means that the log has failed over, and that the latest write to the side disk did not return in time. Healthy
-	// describes only the call in flight.
+	// ignores how long completed calls took.
 	Late bool `json:"late,omitempty"`
 }

@@ -104,6 +104,7 @@ func (l *Log) onJournaled(epoch uint64, upTo seq, took time.Duration, err error)
 		l.sideFailedLocked(err)
 		return
 	}
+	l.mu.sideLate = l.side.wasLate(l.sideLimitLocked())
 	l.mu.tracker.onDurable(epoch, upTo)
 	l.ackLocked()
 	l.spillLocked() // entries that the journal has need not stay in memory
@@ -238,6 +239,7 @@ func (l *Log) writeFence() {
 // epochEndedLocked updates the state after an epoch has closed. No journal record is needed from then on.
 func (l *Log) epochEndedLocked(now time.Time) {
 	l.mu.wantsFence = false
+	l.mu.sideLate = false
 	l.mu.extents = extentCache{}
 	if l.mu.hedging {
 		l.mu.hedging = false

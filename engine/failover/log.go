@@ -53,6 +53,7 @@ type Log struct {
 		awaitsSnapshot     bool      // the applier has found that the backlog does not fit
 		side               armState
 		sideErr            error           // the open epoch's journal failed; sticky until the epoch ends
+		sideLate           bool            // the open epoch's latest journal write exceeded the limit that applied when it returned
 		primaryErr         error           // the primary's latest error; nil after a success
 		replayed           int             // the number of operations that Open replayed
 		hedging            bool            // the epoch has not become a failover

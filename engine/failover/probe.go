@@ -51,7 +51,7 @@ type health struct {
 	err     error         // error of the latest probe, or of a later write
 	used    time.Time     // time of the latest successful write
 	syncs   recent        // latencies of probes and journal writes
-	latest  time.Duration // how long the latest successful probe or write took, less the allowance for its size
+	latest  time.Duration // how long the latest write took, less the allowance for its size; a quicker probe lowers it
 	wanted  bool          // a log depends on a current latency
 	mounts  uint64        // how often the path has led to another file system
 }
@@ -76,7 +76,7 @@ func (s *Side) stalled(patience time.Duration) bool {
 	return s.mu.health.probing.age(now) > max(patience, probeTimeout)
 }
 
-// wasLate reports whether the latest successful probe or write took longer than patience, plus an allowance for its size.
+// wasLate reports whether the latest successful write, and every probe since, took longer than patience.
 func (s *Side) wasLate(patience time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -194,8 +194,9 @@ func (s *Side) probe(file vfs.File) vfs.File {
 	h.probing, h.known = inFlight{}, true
 	if h.err = sideAdvice(s.dir, err); err == nil {
 		h.used = s.clock.now()
-		h.latest = h.used.Sub(start)
-		h.syncs.add(h.latest)
+		took := h.used.Sub(start)
+		h.latest = min(h.latest, took)
+		h.syncs.add(took)
 	}
 	return file
 }

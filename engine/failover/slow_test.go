@@ -247,7 +247,7 @@ func sharing(t *testing.T, logs int, change ...func(*Config)) []*machine {
 	return all
 }
 
-// A slow side disk stays late between its writes, until one returns in time.
+// A slow side disk stays late between its writes, until a write or a probe returns in time.
 func TestSideStaysLate(t *testing.T) {
 	inBubble(t, func(t *testing.T, m *machine) {
 		expect := func(when string, want bool) {
@@ -255,6 +255,11 @@ func TestSideStaysLate(t *testing.T) {
 			if s := m.log.Status(); !failedOver(s) || !s.Sides[0].Healthy || s.Sides[0].Late != want {
 				t.Errorf("%s: want a failover to a responsive disk with Late = %t, got %+v", when, want, s)
 			}
+		}
+		probe := func() {
+			time.Sleep(probeRetry) // a disk that was just written is not probed
+			m.side.remeasure()
+			time.Sleep(2 * probeRetry)
 		}
 		m.load(5*time.Millisecond, time.Second)
 		data := m.stall.Hang(onData, vfstest.Before)
@@ -269,6 +274,16 @@ func TestSideStaysLate(t *testing.T) {
 		m.flushes(0, 0)
 		m.load(5*time.Millisecond, time.Second)
 		expect("after the disk has recovered", false)
+
+		m.flushes(0, 250*time.Millisecond)
+		probe()
+		expect("after a slow probe, which has a higher limit", false)
+
+		m.load(5*time.Millisecond, time.Second)
+		expect("after more slow writes", true)
+		m.flushes(0, 0)
+		probe()
+		expect("after a timely probe", false)
 	})
 }
 

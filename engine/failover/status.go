@@ -125,7 +125,9 @@ func (l *Log) sideStatusLocked(b *Budget) SideStatus {
 		trouble = l.checkMountLocked(l.side.mounts())
 	}
 	s := SideStatus{Path: l.side.Dir(), Healthy: trouble == nil, Armed: a.armed, Hung: l.side.Overdue()}
-	s.Late = l.mu.mode.failedOver && l.mu.sideErr == nil && l.side.wasLate(l.sideLimitLocked())
+	if l.mu.mode.failedOver && l.mu.sideLate && l.mu.sideErr == nil {
+		s.Late = l.side.wasLate(l.sideLimitLocked()) // false once a probe has shown that the disk is fast again
+	}
 	var makeErr error
 	if a.journal != nil {
 		var used int64

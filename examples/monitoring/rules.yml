@@ -121,7 +121,7 @@ groups:
             {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='side_disk_unhealthy'} or health_finding_info{job='holdfast',cluster=%[1]q,node=%[2]q,about='',kind='failover_off',variant='bad_side'})" $labels.cluster $labels.node | query }}
             Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
             {{- else }}
-            Check that disk. If the data disk hangs too, writes on this node are blocked.
+            Check that disk. If the data disk hangs too, writes on this node are slow or blocked.
             {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastsideunhealthy
 

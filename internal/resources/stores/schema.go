@@ -98,7 +98,7 @@ func failoverAttributes() map[string]schema.Attribute {
 		"sides": list("Directories that the log may fail over to.", map[string]schema.Attribute{
 			"path":            text("The directory."),
 			"device":          text("Block device of its file system, or empty."),
-			"healthy":         flag("Whether writes to it succeed in time."),
+			"healthy":         flag("Whether it accepts writes, and none is overdue now."),
 			"armed":           flag("Whether the log may write there."),
 			"free_bytes":      number("Free space in bytes."),
 			"journal_bytes":   number("Size in bytes of the journaled operations that the data disk does not have yet."),

@@ -28,7 +28,7 @@ const (
 	RemedyDiskFull     = "Delete keys or other files, or enlarge the disk. Meanwhile, leadership moves to a server with free space, if there is one."
 	RemedyLogCorrupt   = "Check the engine's log, the disk and the memory. Unless the server repairs itself, replace its store while the other voters are healthy."
 
-	RemedySideUnhealthy = "Check that disk. If the data disk hangs too, writes on this node are blocked."
+	RemedySideUnhealthy = "Check that disk. If the data disk hangs too, writes on this node are slow or blocked."
 	RemedySideFilling   = RemedyDisk + " Once the side disk is full, this server acknowledges no writes until the data disk responds."
 	RemedySideSpace     = "Delete other files from the side disk, or enlarge it. No restart is needed."
 

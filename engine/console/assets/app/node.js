@@ -126,8 +126,11 @@
     return table({
       "Side disk": (d) => mono(d.path),
       Device: (d) => d.device || unknown,
-      // A side disk that is not armed is not probed.
-      Health: (d) => [d.healthy ? dot("ok", "healthy") : d.armed || d.error ? dot("bad", "unhealthy") : dot("", "not checked"), note(d.error)],
+      Health: (d) => {
+        if (d.healthy) return [d.late ? dot("warn", "slow") : dot("ok", "healthy"), note(d.error)];
+        // A side disk that is not armed is not probed.
+        return [d.armed || d.error ? dot("bad", "unhealthy") : dot("", "not checked"), note(d.error)];
+      },
       State: (d) => (d.armed ? dot("ok", "armed") : dot("warn", "not armed")),
       Journal: (d) => {
         const text = d.budget_bytes > 0 ? `${bytes(d.journal_bytes)} of ${bytes(d.budget_bytes)}` : unknown;
