@@ -192,9 +192,7 @@ func (r *Pool) dedicated(d spec.Cluster) (platform.Platform, func(), error) {
 func (r *Pool) record(ctx context.Context, w *run.Pool, state *tfsdk.State, in private, ds *diag.Diagnostics) plan.Observation {
 	seen := run.ObservePool(ctx, w.Platform, w.ID, w.Want)
 	last, _ := load[poolRecord](ctx, in, recordKey, ds)
-	parent := w.Servers.Parent
-	unrelated := func(name string) bool { return !w.Want.Nodes[name].Client } // a change of those would show as drift of the pool
-	parent.Nodes = slices.DeleteFunc(slices.Clone(parent.Nodes), unrelated)
+	parent := w.Servers.Recorded(w.Want)
 	next := poolRecord{Baseline: w.Servers.Baseline(last.Baseline, w.ID, w.Want, seen), Parent: parent, Name: w.Want.Pool.Name, SecretsOwed: last.SecretsOwed}
 	strays, err := w.Strays(ctx, seen)
 	if next.Strays = strays; err != nil || seen.MachinesErr != nil && len(strays) == 0 {

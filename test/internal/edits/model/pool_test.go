@@ -126,3 +126,33 @@ func TestPoolInheritsNetwork(t *testing.T) {
 		}
 	})
 }
+
+// The pool is refreshed while the servers have the new version of the key, and the revert changes only the cluster.
+func TestRevertedGossipKeyIsNoDrift(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.SSH)
+		withKey := func(version string) edits.Config {
+			c := withNodeW(edits.SSH, edits.Pooled)
+			c.Values["gossip_key"] = strings.Repeat(version, 42) + "A="
+			c.Values["gossip_key_version"] = version
+			return c
+		}
+		converge(t, w, withKey("1"))
+		apply(t, w, withKey("2"), edits.Interruption{After: 1, Kill: true})
+		converge(t, w, withKey("1"))
+	})
+}
+
+// A change of a value that the pool does not inherit applies only the cluster, and leaves the pool's state current.
+func TestClusterChangeIsNoDrift(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.GCE)
+		c := withNodeW(edits.GCE, edits.Pooled)
+		c.Nodes = edits.Initial(edits.GCE).Nodes
+		converge(t, w, c)
+		c.Values["gce.firewall_by_service_account"] = false
+		converge(t, w, c)
+		c.Values["ports.dns"] = 8653
+		converge(t, w, c)
+	})
+}
