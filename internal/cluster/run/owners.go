@@ -11,6 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -54,6 +55,12 @@ func owners(ctx context.Context, p platform.Platform, id string, seen plan.Obser
 func (p *Pool) Strays(ctx context.Context, seen plan.Observation) ([]string, error) {
 	all, err := owners(ctx, p.Platform, p.ID, seen)
 	return p.Servers.Strays(p.Want, all), err
+}
+
+// StraysOf returns the strays of the cluster d. Only a platform with labels can find them.
+func StraysOf(ctx context.Context, p platform.Platform, id string, d spec.Cluster) ([]string, error) {
+	labeled, err := labelsOf(ctx, p, id)
+	return labeled.Strays(d), err
 }
 
 // keptForPool is the warning for a removal that has failed with platform.ErrOtherPool.

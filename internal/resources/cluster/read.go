@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
@@ -173,6 +174,10 @@ func (r *Resource) readPresent(ctx context.Context, found finding, m *model.Clus
 	}
 	if v.seen.Nodes.BootstrapOpen(ctx, p, v.settings) {
 		resp.Diagnostics.Append(diags.Warning(plan.OpenBootstrap()))
+	}
+	strays, _ := run.StraysOf(ctx, p, m.ID.ValueString(), d) // the observation reports a platform that fails
+	if len(strays) > 0 && !found.Recorded.Foreign(mine.OwnerID) {
+		v.warnings = append(v.warnings, plan.ClusterStrayNotice(strays))
 	}
 	for _, s := range v.warnings {
 		resp.Diagnostics.Append(diags.Warning(s))

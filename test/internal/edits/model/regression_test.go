@@ -42,6 +42,29 @@ func TestRevertAfterKill(t *testing.T) {
 	})
 }
 
+// An apply is killed after it has created a server's machine, which no spec lists yet. The plan names it, and its advice works.
+func TestMachineOfKilledApply(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.GCE)
+		three := edits.Initial(edits.GCE)
+		four := edits.Initial(edits.GCE)
+		four.Nodes["d"] = edits.Node{Role: edits.NonVoter}
+		warns := func() bool {
+			return strings.Contains(strings.Join(w.Plan(three).Texts, "\n"), "created them for these nodes: d")
+		}
+		apply(t, w, three, edits.Interruption{})
+		apply(t, w, four, edits.Interruption{After: 4, Kill: true})
+		if !warns() {
+			t.Error("the plan does not name the machine")
+		}
+		apply(t, w, four, edits.Interruption{})
+		apply(t, w, three, edits.Interruption{})
+		if warns() {
+			t.Error("the plan still names the machine after its removal")
+		}
+	})
+}
+
 // The gate times out during an observation, which then reports the next server as down.
 func TestFaultyStepIsAppliedAgain(t *testing.T) { run(t, edits.Foreign, edits.Rollouts, 42, 2) }
 
