@@ -69,7 +69,8 @@ func (s *machine) launch() *process {
 
 func (s *machine) start(p *process) (program, error) {
 	s.w.noteLaunch(s)
-	// A machine that has booted again resets the connections that it no longer knows. Other nodes must notice that by themselves.
+	// A machine that has booted again resets the clients' old connections. Unlike TCP, it does not wait for their next packet.
+	// Connections from other nodes stay silent, so the product must notice their loss by itself.
 	s.w.net.Reset(s.name, clientMachine)
 	if load := s.w.load.Load(); load != nil && !s.abandoned.Load() {
 		if s.isDamaged() { // it may set its data aside

@@ -56,7 +56,7 @@ func (o Owners) Strays(d spec.Cluster) []string {
 	return names
 }
 
-// ClusterStrayNotice is the warning about the strays of a cluster. Unlike those of a pool, they may hold data, so only a destroy deletes them.
+// ClusterStrayNotice is the warning about the strays of a cluster. Unlike those of a pool, they may hold data, so no apply deletes them by itself.
 func ClusterStrayNotice(names []string) problem.Error {
 	return problem.Error{Field: "nodes", What: "The cluster has machines or disks that the state lacks",
 		Why: "an apply whose state was not saved may have created them for these nodes: " + strings.Join(names, ", "),
