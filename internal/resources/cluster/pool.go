@@ -135,8 +135,7 @@ func (r *Pool) servers(ctx context.Context, c config.Pool, last poolRecord) (run
 	if err != nil {
 		return recorded, err
 	}
-	// This fails while a zone is down, which must not block an existing pool. Its service account is then not checked.
-	network, _ := networkOf(ctx, servers)
+	network, _ := networkOf(ctx, servers) // it fails while a zone is down, and only a new pool without a network needs it
 	servers.Network = network.After(last.Parent.Network)
 	return servers, nil
 }

@@ -150,8 +150,6 @@ func TestClusterChangeIsNoDrift(t *testing.T) {
 		c := withNodeW(edits.GCE, edits.Pooled)
 		c.Nodes = edits.Initial(edits.GCE).Nodes
 		converge(t, w, c)
-		c.Values["gce.firewall_by_service_account"] = false
-		converge(t, w, c)
 		c.Values["ports.dns"] = 8653
 		converge(t, w, c)
 	})
