@@ -190,7 +190,7 @@ func (u Update) ConcernsPools(ops Operations) bool {
 		return moves || u.unknownOf(name, "address") || u.Old.Nodes[name].Voter != u.Want.Nodes[name].Voter
 	})
 	mayChange := u.BinaryUnknown() || u.Unknown.Any("tls.ca_rotation", "nodes.#", "nodes.*.voter") // the second plan cannot add a pool
-	return changesList || mayChange || len(onServers.Of(KindCreate, KindLeave, KindUpgrade, KindRotateCA)) > 0
+	return changesList || mayChange || u.changesNetwork() || len(onServers.Of(KindCreate, KindLeave, KindUpgrade, KindRotateCA)) > 0
 }
 
 // removed returns the sorted names of the nodes that leave the cluster.

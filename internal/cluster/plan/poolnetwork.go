@@ -40,6 +40,18 @@ func NetworkOf(servers machines.Cluster) *Network {
 	return n
 }
 
+// changesNetwork reports whether an update may change the settings in Network. Its other fields change only with a server's machine.
+func (u Update) changesNetwork() bool {
+	old, want := u.Old.Cloud, u.Want.Cloud
+	if old == nil || want == nil {
+		return false
+	}
+	if u.Unknown.Any("gce.ssh_via", "gce.manage_firewall", "gce.firewall_by_service_account") {
+		return true
+	}
+	return old.SSHVia != want.SSHVia || old.UnmanagedFirewall != want.UnmanagedFirewall || old.ByServiceAccount != want.ByServiceAccount
+}
+
 // After returns n with the subnetworks that a pool has inherited before, because its machines cannot leave them. Either may be nil.
 func (n *Network) After(earlier *Network) *Network {
 	if n == nil || earlier == nil {

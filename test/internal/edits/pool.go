@@ -90,10 +90,13 @@ func (s *sequence) moveToPool() error {
 	return s.complete(c, needsAll, p)
 }
 
-// poolInputs returns what concerns the pool: its configuration, and the cluster's servers, CA and binary.
+// poolInputs returns what concerns the pool: its configuration, and the cluster's servers, CA, binary and network.
 func (c Config) poolInputs() []any {
-	unknown := slices.Contains(c.Unknown, "tls.ca_rotation") || slices.Contains(c.Unknown, "binary_version")
-	return []any{c.Pool(), c.location(), c.Names(Voter), c.Names(NonVoter), c.Values["tls.ca_rotation"], c.Values["binary_version"], c.Build, unknown}
+	parts := []any{c.Pool(), c.location(), c.Names(Voter), c.Names(NonVoter), c.Build}
+	for _, path := range []string{"tls.ca_rotation", "binary_version", "gce.ssh_via", "gce.manage_firewall", "gce.firewall_by_service_account"} {
+		parts = append(parts, c.Values[path], slices.Contains(c.Unknown, path))
+	}
+	return parts
 }
 
 // poolWarnings maps the warnings that stand in for the steps of a pool to the disruptions that they announce.

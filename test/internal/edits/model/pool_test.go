@@ -127,6 +127,26 @@ func TestPoolInheritsNetwork(t *testing.T) {
 	})
 }
 
+// The test fails without plan.Update.changesNetwork.
+func TestPoolFollowsNetwork(t *testing.T) {
+	for path, value := range map[string]any{"gce.ssh_via": "internal", "gce.manage_firewall": false, "gce.firewall_by_service_account": false} {
+		t.Run(path, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				w := model.New(t, edits.GCE)
+				c := withNodeW(edits.GCE)
+				c.Dependents = map[string]map[string]any{edits.PoolAddress: {"name": "web", "nodes": map[string]any{"w": map[string]any{}},
+					"gce": map[string]any{"service_account": c.Values["gce.service_account"]}}}
+				apply(t, w, c, edits.Interruption{})
+				c.Values[path] = value
+				apply(t, w, c, edits.Interruption{})
+				if p := w.Plan(c); p.Refusal+p.Changes+w.Drift() != "" {
+					t.Errorf("the next plan: %s%s%s", p.Refusal, p.Changes, w.Drift())
+				}
+			})
+		})
+	}
+}
+
 // The pool is refreshed while the servers have the new version of the key, and the revert changes only the cluster.
 func TestRevertedGossipKeyIsNoDrift(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
