@@ -201,7 +201,8 @@ func planPoolApply(ctx context.Context, ops plan.Operations, shown types.List, r
 }
 
 func followNotice(upgrade plan.Build) problem.Error {
-	p := problem.Error{What: "The pool follows a change of its cluster", Why: "its nodes get the cluster's servers and CA after the cluster has changed",
+	p := problem.Error{What: "The pool follows a change of its cluster",
+		Why:  "its nodes get the cluster's servers, CA and inherited network settings after the cluster has changed",
 		Next: "If the CA or all servers are replaced, the nodes cannot connect until then."}
 	if upgrade != (plan.Build{}) {
 		p.Why += ". They also get any new binary, and their engines then restart in batches"

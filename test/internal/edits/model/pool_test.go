@@ -147,6 +147,30 @@ func TestPoolFollowsNetwork(t *testing.T) {
 	}
 }
 
+// A pool without the account would otherwise fail only when it must follow a replaced server. A revert repairs it.
+func TestRulesByAccountNeedPoolsAccount(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.GCE)
+		byAccount := func(enabled bool) edits.Config {
+			c := withNodeW(edits.GCE)
+			c.Values["gce.firewall_by_service_account"] = enabled
+			c.Dependents = map[string]map[string]any{edits.PoolAddress: {"name": "web", "nodes": map[string]any{"w": map[string]any{}}}}
+			return c
+		}
+		apply(t, w, byAccount(false), edits.Interruption{})
+		if p := w.Plan(byAccount(true)); p.Refusal != "" {
+			t.Fatal(p.Refusal)
+		}
+		if o := w.Apply(edits.Interruption{}); !strings.Contains(o.Error, "The pool conflicts with its cluster") || o.Outage != "" {
+			t.Fatalf("%+v", o)
+		}
+		apply(t, w, byAccount(false), edits.Interruption{})
+		if p := w.Plan(byAccount(false)); p.Refusal+p.Changes+w.Drift() != "" {
+			t.Errorf("the next plan: %s%s%s", p.Refusal, p.Changes, w.Drift())
+		}
+	})
+}
+
 // The pool is refreshed while the servers have the new version of the key, and the revert changes only the cluster.
 func TestRevertedGossipKeyIsNoDrift(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
