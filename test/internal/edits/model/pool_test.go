@@ -187,12 +187,14 @@ func TestRevertedGossipKeyIsNoDrift(t *testing.T) {
 	})
 }
 
-// A change of a value that the pool does not inherit applies only the cluster, and leaves the pool's state current.
+// A change of a value that the pool does not inherit leaves the pool's state current.
 func TestClusterChangeIsNoDrift(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := model.New(t, edits.GCE)
 		c := withNodeW(edits.GCE, edits.Pooled)
 		c.Nodes = edits.Initial(edits.GCE).Nodes
+		converge(t, w, c)
+		c.Values["gce.firewall_by_service_account"] = false
 		converge(t, w, c)
 		c.Values["ports.dns"] = 8653
 		converge(t, w, c)
