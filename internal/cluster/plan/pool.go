@@ -67,7 +67,7 @@ func ownCAs(st agentapi.Status) (fingerprints []string) {
 
 // Recorded returns what the state of the pool d keeps of its cluster. It omits the values that the pool does not inherit, because
 // their change would show as drift of the pool. Only Conflict needs them, and an apply calls that after it has observed the servers.
-// The network stays whole, because Conflict relies on the recorded one while a zone is down.
+// The network stays whole, because Network.CheckAccount relies on the recorded one while a zone is down.
 func (p Parent) Recorded(d spec.Cluster) Parent {
 	p.Nodes = slices.DeleteFunc(slices.Clone(p.Nodes), func(name string) bool { return !d.Nodes[name].Client })
 	p.GossipKeyVersion = ""
@@ -141,9 +141,6 @@ func (p Parent) Conflict(d spec.Cluster, owners Owners) *problem.Error {
 		return refuse("tls", "the cluster does not use TLS", "Remove tls, and use only loopback addresses.")
 	case p.TLS && p.ExternalCA == d.HasOwnCA():
 		return refuse("tls", "only one of them sets tls.ca_certificates", "Give the pool the cluster's tls.ca_certificates, or omit it if the cluster does.")
-	case p.Network != nil && p.Network.ByServiceAccount && d.Cloud != nil && d.Cloud.ServiceAccount == "":
-		return refuse("gce.service_account", "the cluster's firewall rules admit only machines with its service account, which a pool does not inherit",
-			"Disable gce.firewall_by_service_account of the cluster. Or set the pool's gce.service_account, which gives it the servers' permissions.")
 	case p.GossipKeyVersion != d.Options.GossipKeyVersion:
 		return refuse("gossip_key_version", "their gossip_key_version differs", "Give the pool the cluster's gossip_key and gossip_key_version.")
 	}

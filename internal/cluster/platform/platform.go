@@ -247,6 +247,8 @@ type Owner struct {
 	Pool string
 	// HasStores is set for a server, which only the cluster manages.
 	HasStores bool
+	// NoAccount is set for a machine on Compute Engine that has no service account.
+	NoAccount bool
 }
 
 // Resumer is a Platform that can keep the machines of a failed creation.

@@ -104,6 +104,9 @@ func (p *Pool) Prepare(ctx context.Context) error {
 	if conflict := p.Servers.Conflict(p.Want, all); conflict != nil {
 		return conflict
 	}
+	if conflict := p.Servers.Network.CheckAccount(p.Want, all); conflict != nil {
+		return conflict
+	}
 	p.obstacles, err = plan.ErrorsByNode(p.seen.PlatformErrs)
 	if err := errors.Join(err, p.seen.Unanswered); err != nil {
 		return err

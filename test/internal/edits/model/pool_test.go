@@ -147,27 +147,42 @@ func TestPoolFollowsNetwork(t *testing.T) {
 	}
 }
 
-// A pool without the account would otherwise fail only when it must follow a replaced server. A revert repairs it.
-func TestRulesByAccountNeedPoolsAccount(t *testing.T) {
+// withPlainPool returns a cluster whose pool has the named nodes, and no service account.
+func withPlainPool(byAccount bool, names ...string) edits.Config {
+	c := withNodeW(edits.GCE)
+	c.Values["gce.firewall_by_service_account"] = byAccount
+	nodes := map[string]any{}
+	for _, name := range names {
+		nodes[name] = map[string]any{}
+	}
+	c.Dependents = map[string]map[string]any{edits.PoolAddress: {"name": "web", "nodes": nodes}}
+	return c
+}
+
+// Release 0.5.0 accepted this configuration, because the pool's machines keep the rules wide.
+func TestExistingPoolNeedsNoAccount(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := model.New(t, edits.GCE)
-		byAccount := func(enabled bool) edits.Config {
-			c := withNodeW(edits.GCE)
-			c.Values["gce.firewall_by_service_account"] = enabled
-			c.Dependents = map[string]map[string]any{edits.PoolAddress: {"name": "web", "nodes": map[string]any{"w": map[string]any{}}}}
-			return c
+		for _, c := range []edits.Config{withPlainPool(false, "w"), withPlainPool(true, "w"), withPlainPool(true, "w", "x")} {
+			apply(t, w, c, edits.Interruption{})
+			if p := w.Plan(c); p.Refusal+p.Changes+w.Drift() != "" {
+				t.Errorf("the next plan: %s%s%s", p.Refusal, p.Changes, w.Drift())
+			}
 		}
-		apply(t, w, byAccount(false), edits.Interruption{})
-		if p := w.Plan(byAccount(true)); p.Refusal != "" {
+	})
+}
+
+// The test fails without plan.Network.CheckAccount.
+func TestNarrowRulesRefusePoolWithoutAccount(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.GCE)
+		if p := w.Plan(withPlainPool(true, "w")); p.Refusal != "" {
 			t.Fatal(p.Refusal)
 		}
 		if o := w.Apply(edits.Interruption{}); !strings.Contains(o.Error, "The pool conflicts with its cluster") || o.Outage != "" {
 			t.Fatalf("%+v", o)
 		}
-		apply(t, w, byAccount(false), edits.Interruption{})
-		if p := w.Plan(byAccount(false)); p.Refusal+p.Changes+w.Drift() != "" {
-			t.Errorf("the next plan: %s%s%s", p.Refusal, p.Changes, w.Drift())
-		}
+		apply(t, w, withPlainPool(false, "w"), edits.Interruption{}) // the error's advice
 	})
 }
 
