@@ -23,7 +23,7 @@ func (o Owners) With(id string, nodes observe.Nodes) Owners {
 	maps.Copy(all, o)
 	for name, n := range nodes {
 		if s := n.Status.Spec; s != nil && s.Cluster.ID == id && s.Node == name {
-			all[name] = platform.Owner{Pool: cmp.Or(spec.PoolOf(s), o[name].Pool), HasStores: o[name].HasStores || !s.IsClient(), NoAccount: o[name].NoAccount}
+			all[name] = platform.Owner{Pool: cmp.Or(spec.PoolOf(s), o[name].Pool), HasStores: o[name].HasStores || !s.IsClient()}
 		}
 	}
 	return all
@@ -37,7 +37,7 @@ func (o Owners) WithMachines(machines map[string]platform.Machine) Owners {
 		if len(m.Stores) > 0 {
 			all[name] = platform.Owner{HasStores: true}
 		} else if m.Pool != "" {
-			all[name] = platform.Owner{Pool: m.Pool, HasStores: o[name].HasStores, NoAccount: o[name].NoAccount}
+			all[name] = platform.Owner{Pool: m.Pool, HasStores: o[name].HasStores}
 		}
 	}
 	return all

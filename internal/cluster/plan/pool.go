@@ -67,7 +67,6 @@ func ownCAs(st agentapi.Status) (fingerprints []string) {
 
 // Recorded returns what the state of the pool d keeps of its cluster. It omits the values that the pool does not inherit, because
 // their change would show as drift of the pool. Only Conflict needs them, and an apply calls that after it has observed the servers.
-// The network stays whole, because Network.CheckAccount relies on the recorded one while a zone is down.
 func (p Parent) Recorded(d spec.Cluster) Parent {
 	p.Nodes = slices.DeleteFunc(slices.Clone(p.Nodes), func(name string) bool { return !d.Nodes[name].Client })
 	p.GossipKeyVersion = ""

@@ -10,7 +10,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Network is what a pool on Compute Engine can inherit from the servers. It omits their service account, which may read
@@ -22,14 +21,11 @@ type Network struct {
 	Subnetworks       map[string]string `json:"subnetworks,omitempty"`
 	SSHVia            machines.Via      `json:"ssh_via,omitempty"`
 	UnmanagedFirewall bool              `json:"unmanaged_firewall,omitempty"`
-	// ByServiceAccount is set if the firewall rules admit only the servers' account once all machines have it.
-	ByServiceAccount bool `json:"by_service_account,omitempty"`
 }
 
 // NetworkOf returns the network of the servers' machines.
 func NetworkOf(servers machines.Cluster) *Network {
-	n := &Network{Name: servers.Network, Subnetworks: map[string]string{}, SSHVia: servers.SSHVia,
-		UnmanagedFirewall: servers.UnmanagedFirewall, ByServiceAccount: servers.ByServiceAccount}
+	n := &Network{Name: servers.Network, Subnetworks: map[string]string{}, SSHVia: servers.SSHVia, UnmanagedFirewall: servers.UnmanagedFirewall}
 	for _, name := range slices.Sorted(maps.Keys(servers.Nodes)) {
 		node := servers.Nodes[name]
 		n.Zones = append(n.Zones, node.Zone)
@@ -41,33 +37,16 @@ func NetworkOf(servers machines.Cluster) *Network {
 	return n
 }
 
-// CheckAccount refuses the pool d if it has no service account, and the firewall rules would shut out its machines. The rules
-// are not narrowed while a client node's machine has no account, so a pool that is older than the setting keeps working. n may be nil.
-func (n *Network) CheckAccount(d spec.Cluster, owners Owners) *problem.Error {
-	if n == nil || !n.ByServiceAccount || d.Cloud == nil || d.Cloud.ServiceAccount != "" {
-		return nil
-	}
-	for _, owner := range owners {
-		if owner.NoAccount && !owner.HasStores {
-			return nil
-		}
-	}
-	return &problem.Error{Field: "gce.service_account", What: "The pool conflicts with its cluster",
-		Why: "the cluster's firewall rules admit only machines with its service account, which a pool does not inherit",
-		Next: "Disable gce.firewall_by_service_account of the cluster. Or set the pool's gce.service_account, which gives it the servers' permissions. " +
-			"The pool was not changed."}
-}
-
 // changesNetwork reports whether an update may change the settings in Network. Its other fields change only with a server's machine.
 func (u Update) changesNetwork() bool {
 	old, want := u.Old.Cloud, u.Want.Cloud
 	if old == nil || want == nil {
 		return false
 	}
-	if u.Unknown.Any("gce.ssh_via", "gce.manage_firewall", "gce.firewall_by_service_account") {
+	if u.Unknown.Any("gce.ssh_via", "gce.manage_firewall") {
 		return true
 	}
-	return old.SSHVia != want.SSHVia || old.UnmanagedFirewall != want.UnmanagedFirewall || old.ByServiceAccount != want.ByServiceAccount
+	return old.SSHVia != want.SSHVia || old.UnmanagedFirewall != want.UnmanagedFirewall
 }
 
 // After returns n with the subnetworks that a pool has inherited before, because its machines cannot leave them. Either may be nil.

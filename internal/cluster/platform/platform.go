@@ -233,6 +233,8 @@ type Narrower interface {
 	Narrow(ctx context.Context, c Cluster, progress func(string)) error
 	// NarrowAfterPool removes what Narrow has kept for the machines of pools, if none of them still needs it.
 	NarrowAfterPool(ctx context.Context, id string, progress func(string)) error
+	// NeedsAccount reports whether the shared resources now serve only machines that have a service account.
+	NeedsAccount(ctx context.Context, id string) (bool, error)
 }
 
 // Labeler is a Platform that records on a node's resources what manages them, which is thus known while its machine is down.
@@ -247,8 +249,6 @@ type Owner struct {
 	Pool string
 	// HasStores is set for a server, which only the cluster manages.
 	HasStores bool
-	// NoAccount is set for a machine on Compute Engine that has no service account.
-	NoAccount bool
 }
 
 // Resumer is a Platform that can keep the machines of a failed creation.

@@ -30,3 +30,20 @@ func (p *Pool) narrow(ctx context.Context) {
 		p.Notices = append(p.Notices, problem.From("The cluster's firewall rules may still admit a former service account", err, "Apply the cluster again."))
 	}
 }
+
+// checkAccount refuses a pool without a service account if the firewall rules would shut out its machines. The rules decide, not
+// the cluster's setting, because they stay wide while an older pool lacks the account.
+func (p *Pool) checkAccount(ctx context.Context) error {
+	shared, ok := p.Platform.(platform.Narrower)
+	if !ok || p.Want.Cloud == nil || p.Want.Cloud.ServiceAccount != "" {
+		return nil
+	}
+	needed, err := shared.NeedsAccount(ctx, p.ID)
+	if err != nil || !needed {
+		return err
+	}
+	return &problem.Error{Field: "gce.service_account", What: "The pool conflicts with its cluster",
+		Why: "the cluster's firewall rules admit only machines with its service account, which a pool does not inherit",
+		Next: "Disable gce.firewall_by_service_account of the cluster. Or set the pool's gce.service_account, which gives it the servers' permissions. " +
+			"The pool was not changed."}
+}

@@ -104,8 +104,8 @@ func (p *Pool) Prepare(ctx context.Context) error {
 	if conflict := p.Servers.Conflict(p.Want, all); conflict != nil {
 		return conflict
 	}
-	if conflict := p.Servers.Network.CheckAccount(p.Want, all); conflict != nil {
-		return conflict
+	if err := p.checkAccount(ctx); err != nil {
+		return err
 	}
 	p.obstacles, err = plan.ErrorsByNode(p.seen.PlatformErrs)
 	if err := errors.Join(err, p.seen.Unanswered); err != nil {

@@ -93,7 +93,7 @@ func (s *sequence) moveToPool() error {
 // poolInputs returns what concerns the pool: its configuration, and the cluster's servers, CA, binary and network.
 func (c Config) poolInputs() []any {
 	parts := []any{c.Pool(), c.location(), c.Names(Voter), c.Names(NonVoter), c.Build}
-	for _, path := range []string{"tls.ca_rotation", "binary_version", "gce.ssh_via", "gce.manage_firewall", "gce.firewall_by_service_account"} {
+	for _, path := range []string{"tls.ca_rotation", "binary_version", "gce.ssh_via", "gce.manage_firewall"} {
 		parts = append(parts, c.Values[path], slices.Contains(c.Unknown, path))
 	}
 	return parts

@@ -302,6 +302,15 @@ func (p *Platform) NarrowAfterPool(ctx context.Context, id string, progress func
 	return err
 }
 
+// NeedsAccount implements platform.Narrower. Firewall rules are global, so it works while a zone is down.
+func (p *Platform) NeedsAccount(ctx context.Context, id string) (bool, error) {
+	have, err := p.client.Observe(ctx, p.cfg)
+	if err != nil {
+		return false, compute.WithAdvice("the project cannot be inspected", err)
+	}
+	return slices.ContainsFunc(have.Of(id).Firewalls, func(f model.Firewall) bool { return len(f.TargetAccounts) > 0 }), nil
+}
+
 // finishDestroy completes any interrupted destroy of a cluster with this name.
 func (p *Platform) finishDestroy(ctx context.Context) error {
 	have, err := p.client.Observe(ctx, p.cfg)

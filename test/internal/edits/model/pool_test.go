@@ -129,7 +129,7 @@ func TestPoolInheritsNetwork(t *testing.T) {
 
 // The test fails without plan.Update.changesNetwork.
 func TestPoolFollowsNetwork(t *testing.T) {
-	for path, value := range map[string]any{"gce.ssh_via": "internal", "gce.manage_firewall": false, "gce.firewall_by_service_account": false} {
+	for path, value := range map[string]any{"gce.ssh_via": "internal", "gce.manage_firewall": false} {
 		t.Run(path, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				w := model.New(t, edits.GCE)
@@ -172,7 +172,7 @@ func TestExistingPoolNeedsNoAccount(t *testing.T) {
 	})
 }
 
-// The test fails without plan.Network.CheckAccount.
+// The test fails without run.Pool.checkAccount.
 func TestNarrowRulesRefusePoolWithoutAccount(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := model.New(t, edits.GCE)
@@ -202,7 +202,7 @@ func TestRevertedGossipKeyIsNoDrift(t *testing.T) {
 	})
 }
 
-// A change of a value that the pool does not inherit leaves the pool's state current.
+// A change of a value that the pool does not inherit applies only the cluster, and leaves the pool's state current.
 func TestClusterChangeIsNoDrift(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := model.New(t, edits.GCE)

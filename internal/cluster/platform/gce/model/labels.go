@@ -200,8 +200,7 @@ func (o Observed) Owners() map[string]platform.Owner {
 	}
 	for _, i := range o.Instances {
 		byDisks := all[i.Node()]
-		all[i.Node()] = platform.Owner{Pool: cmp.Or(i.Labels[LabelPool], byDisks.Pool), HasStores: byDisks.HasStores || storesOf(i.Labels) > 0,
-			NoAccount: i.Account == ""}
+		all[i.Node()] = platform.Owner{Pool: cmp.Or(i.Labels[LabelPool], byDisks.Pool), HasStores: byDisks.HasStores || storesOf(i.Labels) > 0}
 	}
 	return all
 }
