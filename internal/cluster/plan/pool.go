@@ -83,8 +83,8 @@ func (p Parent) Complete(d spec.Cluster) spec.Cluster {
 	if p.TLS && d.TLS == nil {
 		d.TLS = &agentapi.TLS{}
 	}
-	d.Cloud = p.Network.complete(d)
 	d.Pool = new(*d.Pool)
+	d.Cloud, d.Pool.InheritsNetwork = p.Network.complete(d)
 	d.Pool.Servers = p.Servers
 	return d
 }

@@ -63,9 +63,9 @@ func (n *Network) After(earlier *Network) *Network {
 
 // complete returns the machines of the pool d, with the settings that it leaves to the cluster. n may be nil. Earlier releases
 // required a zone and a network for each node, so a pool that they accepted inherits nothing.
-func (n *Network) complete(d spec.Cluster) *machines.Cluster {
+func (n *Network) complete(d spec.Cluster) (completed *machines.Cluster, inheritsNetwork bool) {
 	if n == nil || d.Cloud == nil {
-		return d.Cloud
+		return d.Cloud, false
 	}
 	pool := *d.Cloud
 	if len(pool.Zones) == 0 && len(d.Unplaced()) > 0 {
@@ -78,7 +78,7 @@ func (n *Network) complete(d spec.Cluster) *machines.Cluster {
 		}
 	}
 	if pool.Network != "" || withSubnetwork == len(pool.Nodes) {
-		return &pool
+		return &pool, false
 	}
 	pool.Network = n.Name
 	pool.Subnetworks = n.Subnetworks
@@ -88,5 +88,5 @@ func (n *Network) complete(d spec.Cluster) *machines.Cluster {
 	if withSubnetwork == 0 && !d.Pool.SetsFirewall {
 		pool.UnmanagedFirewall = n.UnmanagedFirewall
 	}
-	return new(pool.Canonical(d.Location.Project))
+	return new(pool.Canonical(d.Location.Project)), true
 }

@@ -31,19 +31,26 @@ func (p *Pool) narrow(ctx context.Context) {
 	}
 }
 
-// checkAccount refuses a pool without a service account if the firewall rules would shut out its machines. The rules decide, not
-// the cluster's setting, because they stay wide while an older pool lacks the account.
+// checkAccount reports a pool without a service account if the firewall rules would shut out its machines. The rules decide, not
+// the cluster's setting, because they stay wide while an older pool lacks the account. A pool that names its network gets only a
+// warning, because earlier releases accepted it, and another rule may admit it.
 func (p *Pool) checkAccount(ctx context.Context) error {
 	shared, ok := p.Platform.(platform.Narrower)
-	if !ok || p.Want.Cloud == nil || p.Want.Cloud.ServiceAccount != "" {
+	if !ok || p.Want.Cloud == nil || p.Want.Cloud.ServiceAccount != "" || p.Want.Cloud.UnmanagedFirewall {
 		return nil
 	}
 	needed, err := shared.NeedsAccount(ctx, p.ID)
 	if err != nil || !needed {
 		return err
 	}
-	return &problem.Error{Field: "gce.service_account", What: "The pool conflicts with its cluster",
-		Why: "the cluster's firewall rules admit only machines with its service account, which a pool does not inherit",
+	conflict := problem.Error{Field: "gce.service_account", What: "The cluster's firewall rules do not admit the pool",
+		Why: "they admit only machines with the cluster's service account, which a pool does not inherit",
 		Next: "Disable gce.firewall_by_service_account of the cluster. Or set the pool's gce.service_account, which gives it the servers' permissions. " +
-			"The pool was not changed."}
+			"If rules of your own admit the pool, set its gce.manage_firewall to false."}
+	if p.Want.Pool.InheritsNetwork {
+		conflict.Next += " The pool was not changed."
+		return &conflict
+	}
+	p.Notices = append(p.Notices, conflict)
+	return nil
 }

@@ -23,6 +23,9 @@ type Pool struct {
 	NodeTimeout time.Duration
 	// SetsFirewall is set if the configuration says whether the firewall rules are managed.
 	SetsFirewall bool
+	// InheritsNetwork is set if the machines are on Compute Engine, and the configuration leaves their network to the cluster.
+	// No release before 0.6.0 accepted that.
+	InheritsNetwork bool
 }
 
 // PoolOf returns the name of the pool that has sent a spec, or the empty string. s may be nil.

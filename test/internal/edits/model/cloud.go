@@ -36,7 +36,12 @@ func (w *World) startCloud() {
 
 // admits reports whether the firewall lets an instance or an address connect to m.
 func (m *machine) admits(from string, port int) bool {
-	return m.w.firewall == nil || m.w.firewall.Reaches(from, prefix+m.node, "tcp", port)
+	return m.w.firewall == nil || m.w.openRule || m.w.firewall.Reaches(from, prefix+m.node, "tcp", port)
+}
+
+// AdmitAll stands for a firewall rule of the user's own that admits all traffic.
+func (w *World) AdmitAll() {
+	w.change(func() { w.openRule = true })
 }
 
 // instances implements emulator.Machines.

@@ -179,11 +179,38 @@ func TestNarrowRulesRefusePoolWithoutAccount(t *testing.T) {
 		if p := w.Plan(withPlainPool(true, "w")); p.Refusal != "" {
 			t.Fatal(p.Refusal)
 		}
-		if o := w.Apply(edits.Interruption{}); !strings.Contains(o.Error, "The pool conflicts with its cluster") || o.Outage != "" {
+		if o := w.Apply(edits.Interruption{}); !strings.Contains(o.Error, "firewall rules do not admit the pool") || o.Outage != "" {
 			t.Fatalf("%+v", o)
 		}
 		apply(t, w, withPlainPool(false, "w"), edits.Interruption{}) // the error's advice
 	})
+}
+
+// Release 0.5.0 accepted the pool that names its network. The other pool follows the advice of its refusal.
+func TestOwnRuleAdmitsPoolWithoutAccount(t *testing.T) {
+	for name, test := range map[string]struct {
+		gce   map[string]any
+		warns bool
+	}{
+		"names its network": {gce: map[string]any{"network": "default", "zones": []any{edits.Zone}}, warns: true},
+		"manages no rules":  {gce: map[string]any{"manage_firewall": false}},
+	} {
+		t.Run(name, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				w := model.New(t, edits.GCE)
+				w.AdmitAll()
+				c := withPlainPool(true, "w")
+				c.Dependents[edits.PoolAddress]["gce"] = test.gce
+				texts := strings.Join(apply(t, w, c, edits.Interruption{}).Texts, "\n")
+				if strings.Contains(texts, "firewall rules do not admit the pool") != test.warns {
+					t.Errorf("the apply said: %s", texts)
+				}
+				if p := w.Plan(c); p.Refusal+p.Changes+w.Drift() != "" {
+					t.Errorf("the next plan: %s%s%s", p.Refusal, p.Changes, w.Drift())
+				}
+			})
+		})
+	}
 }
 
 // The pool is refreshed while the servers have the new version of the key, and the revert changes only the cluster.

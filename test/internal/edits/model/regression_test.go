@@ -12,14 +12,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-func apply(t *testing.T, w edits.World, c edits.Config, stop edits.Interruption) {
+func apply(t *testing.T, w edits.World, c edits.Config, stop edits.Interruption) edits.Outcome {
 	t.Helper()
 	if p := w.Plan(c); p.Refusal != "" {
 		t.Fatal(p.Refusal)
 	}
-	if o := w.Apply(stop); o.Error != "" || o.Outage != "" || o.Interrupted != (stop.After > 0) {
+	o := w.Apply(stop)
+	if o.Error != "" || o.Outage != "" || o.Interrupted != (stop.After > 0) {
 		t.Fatalf("%+v", o)
 	}
+	return o
 }
 
 // Few seeds kill an apply after a server has joined, and then revert it.

@@ -48,6 +48,7 @@ type World struct {
 	disks      map[string]*disk         // the data disks, by node
 	builds     map[string][]byte        // the contents of binaries, by checksum
 	firewall   *emulator.Network        // nil admits everything
+	openRule   bool                     // by World.AdmitAll
 	volumes    map[string]emulator.Disk // the disks of Compute Engine, by name
 	raft       raft
 	keys       map[string]api.KVPair
