@@ -140,6 +140,9 @@ func (p Parent) Conflict(d spec.Cluster, owners Owners) *problem.Error {
 		return refuse("tls", "the cluster does not use TLS", "Remove tls, and use only loopback addresses.")
 	case p.TLS && p.ExternalCA == d.HasOwnCA():
 		return refuse("tls", "only one of them sets tls.ca_certificates", "Give the pool the cluster's tls.ca_certificates, or omit it if the cluster does.")
+	case p.Network.leavesNoWayInto(d):
+		return refuse("gce.ssh_via", `the cluster's ssh_via is "external", which a pool does not inherit, because its machines would get public addresses`,
+			`Set the pool's gce.ssh_via to "external", or to another way whose source is among the cluster's ssh_ranges.`)
 	case p.GossipKeyVersion != d.Options.GossipKeyVersion:
 		return refuse("gossip_key_version", "their gossip_key_version differs", "Give the pool the cluster's gossip_key and gossip_key_version.")
 	}

@@ -61,6 +61,14 @@ func (n *Network) After(earlier *Network) *Network {
 	return &next
 }
 
+// leavesNoWayInto reports whether the completed pool d relies on a way into its machines that it cannot inherit. n may be nil.
+func (n *Network) leavesNoWayInto(d spec.Cluster) bool {
+	if n == nil || !d.Pool.InheritsNetwork {
+		return false
+	}
+	return n.SSHVia == machines.ViaExternal && d.Cloud.SSHVia == "" && !d.Cloud.External
+}
+
 // complete returns the machines of the pool d, with the settings that it leaves to the cluster. n may be nil. Earlier releases
 // required a zone and a network for each node, so a pool that they accepted inherits nothing.
 func (n *Network) complete(d spec.Cluster) (completed *machines.Cluster, inheritsNetwork bool) {

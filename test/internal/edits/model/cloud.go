@@ -44,6 +44,11 @@ func (w *World) AdmitAll() {
 	w.change(func() { w.openRule = true })
 }
 
+// LeaveNetwork moves Terraform to a place from which it reaches only external addresses.
+func (w *World) LeaveNetwork() {
+	w.change(func() { w.outside = true })
+}
+
 // instances implements emulator.Machines.
 type instances struct {
 	emulator.None
@@ -58,6 +63,7 @@ func (is instances) Start(_ context.Context, i emulator.Machine) error {
 		if m == nil {
 			m = is.w.newMachine(node, i.Interfaces[0].Address)
 		}
+		m.external = i.Interfaces[0].External
 		m.sshKeys = i.Metadata["ssh-keys"]
 		m.powerOn()
 	})
@@ -91,6 +97,11 @@ func (is instances) disrupt(i emulator.Machine, kind edits.Kind, do func(*machin
 
 func (is instances) SetMetadata(_ context.Context, i emulator.Machine) error {
 	is.w.change(func() { is.w.machines[strings.TrimPrefix(i.Name, prefix)].sshKeys = i.Metadata["ssh-keys"] })
+	return nil
+}
+
+func (is instances) SetExternal(_ context.Context, i emulator.Machine) error {
+	is.w.change(func() { is.w.machines[strings.TrimPrefix(i.Name, prefix)].external = i.Interfaces[0].External })
 	return nil
 }
 

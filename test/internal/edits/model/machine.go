@@ -28,6 +28,7 @@ import (
 type machine struct {
 	w                 *World
 	id, node, address string
+	external          string        // its external address, if it has one
 	origin            edits.Machine // unless Holdfast has created it
 	ofPool            bool          // no other provider deletes it
 	hostKey           ssh.Signer

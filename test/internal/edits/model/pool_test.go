@@ -147,6 +147,38 @@ func TestPoolFollowsNetwork(t *testing.T) {
 	}
 }
 
+// The test fails without plan.Network.leavesNoWayInto. It then follows the advice of the refusal.
+func TestPoolChoosesItsWayBesideExternal(t *testing.T) {
+	for _, way := range []string{"external", "internal"} {
+		t.Run(way, func(t *testing.T) {
+			virtual.Test(t, func(t *testing.T) {
+				w := model.New(t, edits.GCE)
+				c := withPlainPool(false, "w")
+				c.Values["gce.ssh_via"] = "internal"
+				apply(t, w, c, edits.Interruption{})
+				c.Values["gce.ssh_via"] = "external"
+				if p := w.Plan(c); p.Refusal != "" {
+					t.Fatal(p.Refusal)
+				}
+				if o := w.Apply(edits.Interruption{}); !strings.Contains(o.Error, "Set the pool's gce.ssh_via") || o.Outage != "" {
+					t.Fatalf("%+v", o)
+				}
+				if way == "external" {
+					w.LeaveNetwork() // the pool must change while none of its agents responds
+				}
+				c.Dependents[edits.PoolAddress]["gce"] = map[string]any{"ssh_via": way}
+				apply(t, w, c, edits.Interruption{})
+				if p := w.Plan(c); p.Refusal+p.Changes+w.Drift() != "" {
+					t.Errorf("the next plan: %s%s%s", p.Refusal, p.Changes, w.Drift())
+				}
+				if client := w.Instance("w"); string(client.Via()) != way || client.Public != (way == "external") {
+					t.Errorf("the pool has %+v", client)
+				}
+			})
+		})
+	}
+}
+
 // withPlainPool returns a cluster whose pool has the named nodes, and no service account.
 func withPlainPool(byAccount bool, names ...string) edits.Config {
 	c := withNodeW(edits.GCE)

@@ -77,7 +77,8 @@ func (w *World) connect(host string) net.Conn {
 	defer w.mu.Unlock()
 	all := w.sorted()
 	i := slices.IndexFunc(all, func(m *machine) bool {
-		return m.address == host && m.up() && !m.lockedOut && m.admits(operator, 22)
+		routed := m.external == host || (m.address == host && !w.outside)
+		return routed && m.up() && !m.lockedOut && m.admits(operator, 22)
 	})
 	if i < 0 {
 		return nil

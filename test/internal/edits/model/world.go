@@ -49,6 +49,7 @@ type World struct {
 	builds     map[string][]byte        // the contents of binaries, by checksum
 	firewall   *emulator.Network        // nil admits everything
 	openRule   bool                     // by World.AdmitAll
+	outside    bool                     // by World.LeaveNetwork
 	volumes    map[string]emulator.Disk // the disks of Compute Engine, by name
 	raft       raft
 	keys       map[string]api.KVPair
