@@ -63,3 +63,13 @@ func TestBootDiskNamesThePoolOfAnUnlabeledMachine(t *testing.T) {
 		t.Errorf("the pool is %q", got)
 	}
 }
+
+func TestClusterDecidesWhoManagesTheRules(t *testing.T) {
+	server := model.Disk{Labels: map[string]string{model.LabelFirewall: "host"}}
+	pooled := model.Disk{Labels: map[string]string{model.LabelFirewall: model.NoFirewall, model.LabelPool: "web"}}
+	for want, disks := range map[string][]model.Disk{"host": {pooled, server}, model.NoFirewall: {pooled}} {
+		if got, certain := (model.Observed{Disks: disks}).FirewallLabel("orders"); got != want || !certain {
+			t.Errorf("the label is %q instead of %q; certain: %t", got, want, certain)
+		}
+	}
+}

@@ -75,13 +75,15 @@ func (c Config) managed(rules []Firewall) []Firewall {
 	return rules
 }
 
-// FirewallLabel returns the value of LabelFirewall on the disks. After a total loss, it infers the value from the
-// reserved addresses, and certain is false.
+// FirewallLabel returns the value of LabelFirewall on the disks. A pool's count last, because it may set another value than
+// its cluster. After a total loss, it infers the value from the reserved addresses, and certain is false.
 func (o Observed) FirewallLabel(cluster string) (label string, certain bool) {
-	for _, d := range o.Disks {
-		if d.StoredLabels == nil { // it has not lost its labels
-			return d.Labels[LabelFirewall], true
-		}
+	labeled := slices.DeleteFunc(slices.Clone(o.Disks), func(d Disk) bool { return d.StoredLabels != nil }) // those have lost their labels
+	if own := slices.IndexFunc(labeled, func(d Disk) bool { return d.Labels[LabelPool] == "" }); own >= 0 {
+		return labeled[own].Labels[LabelFirewall], true
+	}
+	if len(labeled) > 0 {
+		return labeled[0].Labels[LabelFirewall], true
 	}
 	for _, a := range o.reservedFor(cluster) {
 		return toLabel.Replace(ProjectOf(a.Subnetwork)), false
