@@ -62,8 +62,9 @@ func inheritedAttributes() map[string]schema.Attribute {
 		return schema.StringAttribute{Optional: true, MarkdownDescription: description}
 	}
 	return map[string]schema.Attribute{
-		"project":      optional("The cluster's project, which is also the default."),
-		"network":      optional("The cluster's network. Without it, the pool also inherits the servers' subnetworks, `manage_firewall`, and an `ssh_via` other than `external`."),
+		"project": optional("The cluster's project, which is also the default."),
+		"network": optional("The cluster's network. Without it, the pool also inherits the servers' subnetworks. " +
+			"Unless a node sets `subnetwork`, it then inherits `manage_firewall` too, and an `ssh_via` other than `external`."),
 		"zones":        stringList("Zones across which nodes without a `zone` are spread. Changing the list does not move existing nodes. Default: those of the servers."),
 		"machine_type": optional("Default machine type of the nodes. A change stops the machines. Default `" + config.PoolMachineType + "`."),
 	}

@@ -191,7 +191,7 @@ func withPlainPool(byAccount bool, names ...string) edits.Config {
 	return c
 }
 
-// Release 0.5.0 accepted this configuration, because the pool's machines keep the rules wide.
+// The pool's machines keep the rules wide.
 func TestExistingPoolNeedsNoAccount(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		w := model.New(t, edits.GCE)
@@ -218,23 +218,20 @@ func TestNarrowRulesRefusePoolWithoutAccount(t *testing.T) {
 	})
 }
 
-// Release 0.5.0 accepted the pool that names its network. The other pool follows the advice of its refusal.
+// Release 0.5.0 accepted a pool that names its network and zones. The other pool follows the advice of the refusal.
 func TestOwnRuleAdmitsPoolWithoutAccount(t *testing.T) {
-	for name, test := range map[string]struct {
-		gce   map[string]any
-		warns bool
-	}{
-		"names its network": {gce: map[string]any{"network": "default", "zones": []any{edits.Zone}}, warns: true},
-		"manages no rules":  {gce: map[string]any{"manage_firewall": false}},
+	for name, gce := range map[string]map[string]any{
+		"released": {"network": "default", "zones": []any{edits.Zone}},
+		"advised":  {"network": "default", "ssh_via": "internal"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				w := model.New(t, edits.GCE)
 				w.AdmitAll()
 				c := withPlainPool(true, "w")
-				c.Dependents[edits.PoolAddress]["gce"] = test.gce
+				c.Dependents[edits.PoolAddress]["gce"] = gce
 				texts := strings.Join(apply(t, w, c, edits.Interruption{}).Texts, "\n")
-				if strings.Contains(texts, "firewall rules do not admit the pool") != test.warns {
+				if !strings.Contains(texts, "firewall rules do not admit the pool") {
 					t.Errorf("the apply said: %s", texts)
 				}
 				if p := w.Plan(c); p.Refusal+p.Changes+w.Drift() != "" {
