@@ -44,13 +44,14 @@ func (p *Pool) checkAccount(ctx context.Context) error {
 		return err
 	}
 	conflict := problem.Error{Field: "gce.service_account", What: "The cluster's firewall rules do not admit the pool",
-		Why: "they admit only machines with the cluster's service account, which a pool does not inherit",
+		Why:  "they admit only machines with the cluster's service account, which a pool does not inherit",
 		Next: "Disable gce.firewall_by_service_account of the cluster. Or set the pool's gce.service_account, which gives it the servers' permissions."}
 	if p.Want.Pool.InheritsNetwork {
-		conflict.Next += " If a rule of your own admits the pool, set its gce.network and gce.ssh_via. The pool was not changed."
+		conflict.Next += " If a rule of your own admits the pool, set its gce.network and gce.ssh_via, and each node's subnetwork " +
+			"unless the network is in auto mode. The pool was not changed."
 		return &conflict
 	}
-	p.Step("the cluster's firewall rules do not admit machines without its service account") // Terraform shows a warning only at the end
+	p.Step("the cluster's firewall rules do not admit this pool, which has no service account") // Terraform shows a warning only at the end
 	conflict.Next += " If a rule of your own admits the pool, nothing needs to change."
 	p.Notices = append(p.Notices, conflict)
 	return nil

@@ -218,11 +218,12 @@ func TestNarrowRulesRefusePoolWithoutAccount(t *testing.T) {
 	})
 }
 
-// Release 0.5.0 accepted a pool that names its network and zones. The other pool follows the advice of the refusal.
+// Release 0.5.0 accepted a pool that names its network and zones. The advised pool follows the advice of the refusal.
 func TestOwnRuleAdmitsPoolWithoutAccount(t *testing.T) {
 	for name, gce := range map[string]map[string]any{
-		"released": {"network": "default", "zones": []any{edits.Zone}},
-		"advised":  {"network": "default", "ssh_via": "internal"},
+		"released":  {"network": "default", "zones": []any{edits.Zone}},
+		"advised":   {"network": "default", "ssh_via": "internal"},
+		"unmanaged": {"manage_firewall": false},
 	} {
 		t.Run(name, func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
@@ -231,7 +232,7 @@ func TestOwnRuleAdmitsPoolWithoutAccount(t *testing.T) {
 				c := withPlainPool(true, "w")
 				c.Dependents[edits.PoolAddress]["gce"] = gce
 				texts := strings.Join(apply(t, w, c, edits.Interruption{}).Texts, "\n")
-				if !strings.Contains(texts, "firewall rules do not admit the pool") {
+				if strings.Contains(texts, "firewall rules do not admit the pool") == (name == "unmanaged") {
 					t.Errorf("the apply said: %s", texts)
 				}
 				if p := w.Plan(c); p.Refusal+p.Changes+w.Drift() != "" {
