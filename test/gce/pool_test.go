@@ -69,6 +69,34 @@ nodes = { x = {}, y = { recreate_trigger = %q } }`
 	}
 }
 
+// TestPoolLeavesIAP moves a cluster from IAP to external addresses, which shuts out its pool, and follows the error's advice.
+func TestPoolLeavesIAP(t *testing.T) {
+	emulatedOnly(t)
+	c := newCloud(t, ofContainers.lenient().fromLaptop())
+	c.zones = map[string]string{"a": "us-east4-a", "x": "us-east4-a"}
+	c.tf.File(t, "provider_override.tf", fmt.Sprintf(impatient, ""))
+	const (
+		server = `nodes = { a = { zone = "us-east4-a" } }`
+		pool   = `gce = {
+  user       = holdfast_cluster.this.gce.user
+  public_key = holdfast_cluster.this.gce.public_key
+  image      = holdfast_cluster.this.gce.image
+  ssh_via    = %s
+}
+nodes = { x = {} }`
+	)
+	c.tf.File(t, "way.auto.tfvars", "ssh_via = \"iap\"\nssh_ranges = null\n")
+	c.pooled(t, server, fmt.Sprintf(pool, "null"))
+
+	c.tf.File(t, "way.auto.tfvars", "ssh_via = \"external\"\nssh_ranges = [\"198.18.0.1/32\"]\n")
+	c.tf.RequireApplyError(t, "Set the pool's gce.ssh_via")
+	if access := c.instance("x").GetNetworkInterfaces()[0].GetAccessConfigs(); len(access) > 0 {
+		t.Errorf("the pool has an external address that it did not ask for: %v", access)
+	}
+	c.pooled(t, server, fmt.Sprintf(pool, `"external"`))
+	c.tf.AwaitEmptyPlan(t)
+}
+
 // TestPoolOverSSH moves a client node into a pool, provisions and reboots it, and removes it.
 func TestPoolOverSSH(t *testing.T) {
 	emulatedOnly(t)
