@@ -47,8 +47,8 @@ func (p *Pool) checkAccount(ctx context.Context) error {
 		Why:  "they admit only machines with the cluster's service account, which a pool does not inherit",
 		Next: "Disable gce.firewall_by_service_account of the cluster. Or set the pool's gce.service_account, which gives it the servers' permissions."}
 	if p.Want.Pool.InheritsNetwork {
-		conflict.Next += " If a rule of your own admits the pool, set its gce.network and gce.ssh_via, and each node's subnetwork " +
-			"unless the network is in auto mode. The pool was not changed."
+		conflict.Next += " If a rule of your own admits the pool, set its gce.network and gce.ssh_via. " +
+			"Unless the network is in auto mode, also set each node's subnetwork. The pool was not changed."
 		return &conflict
 	}
 	p.Step("the cluster's firewall rules do not admit this pool, which has no service account") // Terraform shows a warning only at the end

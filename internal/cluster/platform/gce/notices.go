@@ -59,7 +59,7 @@ func (p *Platform) Notices(ctx context.Context, c platform.Cluster, buckets []Bu
 	if err := p.jumpWorks(ctx, todo.Actions(), false); err != nil {
 		all = append(all, problem.From("An apply will create no machine unless the jump host works by then", err, ""))
 	}
-	if p.cfg.UnmanagedFirewall && !slices.ContainsFunc(have.Disks, func(d model.Disk) bool { return d.Labels[model.LabelFirewall] == model.NoFirewall }) {
+	if label, _ := have.FirewallLabel(p.cfg.Cluster); p.cfg.UnmanagedFirewall && label != model.NoFirewall {
 		var rules []string
 		for _, f := range p.cfg.FirewallRules(c.ID, c.Ports, network) {
 			rules = append(rules, f.Describe())

@@ -34,6 +34,19 @@ func TestOnlyItsPoolChangesNode(t *testing.T) {
 	}
 }
 
+// The pool's disk is the first by name.
+func TestUnmanagedPoolHidesNoRules(t *testing.T) {
+	c := newCloud(t, emulator.Config{})
+	servers := modeltest.Cluster("b")
+	c.ensure(c.open(), servers)
+	unmanaged := c.open(func(cfg *Config) { cfg.UnmanagedFirewall = true })
+	c.ensure(unmanaged, poolOf("web", "a"))
+	if found, err := c.unconfigured().Find(t.Context(), "b"); err != nil || len(found.Machines.SSHRanges) == 0 {
+		t.Errorf("an import finds %+v, %v", found, err)
+	}
+	requireTitles(t, unmanaged.Notices(t.Context(), servers, nil), "The cluster needs firewall rules")
+}
+
 // One pool follows a new account, and the other is deleted. The rules are in a host project, which their descriptions record too.
 func TestLastPoolNarrowsRules(t *testing.T) {
 	c := newCloud(t, emulator.Config{Host: hostProject})

@@ -75,8 +75,8 @@ func (c Config) managed(rules []Firewall) []Firewall {
 	return rules
 }
 
-// FirewallLabel returns the value of LabelFirewall on the disks. A pool's disks count last, because it may set another value
-// than its cluster. After a total loss, it infers the value from the reserved addresses, and certain is false.
+// FirewallLabel returns the value of LabelFirewall on the disks. A pool's disks count last, because a pool may set another
+// value than its cluster. After a total loss, it infers the value from the reserved addresses, and certain is false.
 func (o Observed) FirewallLabel(cluster string) (label string, certain bool) {
 	labeled := slices.DeleteFunc(slices.Clone(o.Disks), func(d Disk) bool { return d.StoredLabels != nil }) // those have lost their labels
 	if own := slices.IndexFunc(labeled, func(d Disk) bool { return d.Labels[LabelPool] == "" }); own >= 0 {
