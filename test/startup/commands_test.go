@@ -35,8 +35,11 @@ type trial func(c *changedCluster, name string)
 // harmless has the commands that leave the servers running. They share a cluster.
 var harmless = map[string]trial{
 	"debug bundle": tryBundle,
-	"event":        tryEvent,
-	"events":       func(c *changedCluster, name string) { c.client.says(name+" -kind start", c.subject.name()) },
+	"event": func(c *changedCluster, name string) {
+		c.others[0].says(name + " -name deploy")
+		c.allSay(name+" -list", "deploy")
+	},
+	"events": func(c *changedCluster, name string) { c.client.says(name+" -kind start", c.subject.name()) },
 	"info": func(c *changedCluster, name string) {
 		c.subject.says(name, "num_peers = 3")
 		c.client.says(name, "known_servers = 4")
@@ -182,18 +185,6 @@ func tryBundle(c *changedCluster, name string) {
 	if count(c.subject) == 0 || count(c.subject) != count(c.others[1]) {
 		c.t.Errorf("the bundle lacks files of %s: %q", c.subject.name(), files)
 	}
-}
-
-// tryEvent fires events until one reaches the subject. Delivery is not guaranteed, and gossip may not have its new address yet.
-func tryEvent(c *changedCluster, name string) {
-	c.subject.await("an event", func() error {
-		c.others[0].says(name + " -name deploy")
-		if output := c.subject.says(name + " -list"); !strings.Contains(output, "deploy") {
-			return fmt.Errorf("it has received none:\n%s", output)
-		}
-		return nil
-	})
-	c.allSay(name+" -list", "deploy")
 }
 
 // prints waits until a command that is still running has printed a text. It calls provoke before each check.
