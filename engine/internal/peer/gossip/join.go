@@ -10,6 +10,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"github.com/hashicorp/serf/serf"
 )
 
 const (
@@ -94,18 +96,34 @@ func (p *Pool) randomMembers() (seeds []Seed) {
 	return seeds
 }
 
+// A nodeSet is a set of nodes, which are recognized by name or by address.
+type nodeSet struct{ names, addresses map[string]bool }
+
+func newNodeSet() nodeSet { return nodeSet{map[string]bool{}, map[string]bool{}} }
+
+func (n nodeSet) add(s Seed) {
+	n.names[s.Name] = true
+	n.addresses[s.Address] = true
+}
+
+func (n nodeSet) has(s Seed) bool { return n.addresses[s.Address] || s.Name != "" && n.names[s.Name] }
+
 // missing returns the seeds that are not known members. Serf itself reconnects to failed members.
 func (p *Pool) missing(seeds []Seed) []Seed {
 	if len(seeds) == 0 {
 		return seeds
 	}
-	names, addresses := map[string]bool{}, map[string]bool{}
+	members := newNodeSet()
 	for _, m := range p.Members() {
-		names[m.Name], addresses[m.Address] = true, true
+		members.add(Seed{m.Name, m.Address})
 	}
-	return slices.DeleteFunc(seeds, func(s Seed) bool { return addresses[s.Address] || s.Name != "" && names[s.Name] })
+	return slices.DeleteFunc(seeds, members.has)
 }
 
+// join exchanges the full state with the seeds, and returns how many responded.
+//
+// Serf either delivers all events of the seeds that this node lacks, or skips them for good, even if their broadcast is still
+// on its way. They are skipped only if a seed is new to this node, because its events may be from before this node's start.
 func (p *Pool) join(seeds []Seed) (int, error) {
 	var names []string
 	for _, s := range seeds {
@@ -116,7 +134,28 @@ func (p *Pool) join(seeds []Seed) (int, error) {
 	if p.left.Load() {
 		return 0, errLeft
 	}
-	return p.serf.Load().Join(names, true)
+	skipEvents := slices.ContainsFunc(seeds, func(s Seed) bool { return !p.met.has(s) })
+	n, err := p.serf.Load().Join(names, skipEvents)
+	if skipEvents && n > 0 {
+		p.noteMet(seeds, n)
+	}
+	return n, err
+}
+
+// noteMet records the seeds and the live members after a join that has skipped past events. It assumes that they all had the
+// same ones, as the members of one pool do. It starts a new set, so that the set does not grow as nodes are replaced.
+func (p *Pool) noteMet(seeds []Seed, responded int) {
+	p.met = newNodeSet()
+	for _, m := range p.serf.Load().Members() { // Pool.Members lags behind the join
+		if m.Status == serf.StatusAlive {
+			p.met.add(Seed{m.Name, memberAddress(&m)})
+		}
+	}
+	if responded >= len(seeds) { // an estimate: serf counts resolved addresses, and does not say which ones failed
+		for _, s := range seeds { // a seed may be another address of a member
+			p.met.add(s)
+		}
+	}
 }
 
 // Join contacts the seeds and returns how many responded. It returns an error if none did.

@@ -100,6 +100,10 @@ type memberSet struct {
 // addressTag holds the address of a member that advertises a host name, because memberlist carries only IP addresses.
 const addressTag = "addr"
 
+func memberAddress(m *serf.Member) string {
+	return cmp.Or(m.Tags[addressTag], net.JoinHostPort(m.Addr.String(), strconv.Itoa(int(m.Port))))
+}
+
 // Pool is a node's membership in gossip. Its methods are safe for concurrent use. Only Join, Leave, ForceLeave and
 // Close block on the network.
 //
@@ -120,6 +124,7 @@ type Pool struct {
 	reaped      sync.Map // name → when serf forgot the member
 	left        atomic.Bool
 	joining     chan struct{} // holds a value during a join; depth 1; never closed
+	met         nodeSet       // the nodes whose past events a join has skipped; guarded by joining
 	leaving     chan struct{} // closed when Leave has completed
 	stop        chan struct{} // closed by Close
 	once        sync.Once
@@ -381,7 +386,7 @@ func (p *Pool) refreshMemberSet() {
 	var members []Member
 	for _, m := range p.serf.Load().Members() {
 		members = append(members, Member{
-			Name: m.Name, Address: cmp.Or(m.Tags[addressTag], net.JoinHostPort(m.Addr.String(), strconv.Itoa(int(m.Port)))), Tags: m.Tags, Status: Status(m.Status),
+			Name: m.Name, Address: memberAddress(&m), Tags: m.Tags, Status: Status(m.Status),
 			ProtocolMin: m.ProtocolMin, ProtocolMax: m.ProtocolMax, ProtocolCur: m.ProtocolCur,
 			DelegateMin: m.DelegateMin, DelegateMax: m.DelegateMax, DelegateCur: m.DelegateCur,
 		})

@@ -52,13 +52,17 @@ func onLAN(t *testing.T, test func(*testing.T, *lan)) {
 func addressOf(name string) string { return fmt.Sprintf("127.0.0.%d:8300", name[0]) }
 
 func (l *lan) start(name, role string) *Pool {
+	return l.startWithSeeds(name, role, Seed{"a", addressOf("a")}, Seed{"b", addressOf("b")})
+}
+
+func (l *lan) startWithSeeds(name, role string, seeds ...Seed) *Pool {
 	p := Start(Config{
 		Node: name, Address: addressOf(name), Tags: map[string]string{"role": role}, Dir: l.dir + "/" + name, Key: l.key,
 		Socket: l.listen(name), Trust: l.trust(name, role),
 		Recheck: func(_ net.Conn, node string) func() bool {
 			return func() bool { return !l.distrust.Load() && !l.isRevoked(node, "") }
 		},
-		Seeds: func(context.Context) []Seed { return []Seed{{"a", addressOf("a")}, {"b", addressOf("b")}} },
+		Seeds: func(context.Context) []Seed { return seeds },
 		Dial: func(ctx context.Context, _, address string) (net.Conn, error) {
 			time.Sleep(time.Duration(l.nextDial.Swap(0)))
 			if _, closed := l.closed.Load(address); closed {
