@@ -51,6 +51,10 @@ func (s *stage) Begin(e schedule.Event) (end func()) {
 		return s.impair(s.es.named(e.On[0]), e.Disks[0], e.Fault)
 	case schedule.Start:
 		s.start(e.On)
+	case schedule.Preload:
+		for _, server := range s.engines(e.On) {
+			err = errors.Join(err, s.preload(server))
+		}
 	case schedule.Snapshot:
 		err = s.snapshot()
 	case schedule.Damage:
@@ -221,6 +225,27 @@ func (s *stage) start(servers schedule.Names) {
 			restart()
 		}
 	}
+}
+
+// preload starts the process of a stopped server, and suspends it once it has opened its partitions. On a busy machine, that
+// can take longer than the other servers wait for it. The server counts as stopped until start resumes it.
+func (s *stage) preload(e *engine) error {
+	if slices.Contains(s.running(), e) {
+		return fmt.Errorf("%s is not stopped", e.name)
+	}
+	s.start(schedule.Names{e.name})
+	opened := func() bool {
+		report := e.observe().Report
+		return report != nil && len(report.Partitions()) == len(s.es.partitions)
+	}
+	if !poll(processConvergeTime, opened) {
+		return fmt.Errorf("%s has not opened its partitions", e.name)
+	}
+	e.signal(syscall.SIGSTOP)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.restart[e.name] = func() { e.signal(syscall.SIGCONT) }
+	return nil
 }
 
 // impair cannot see the engine's calls. A fault without an effect fails rule 3 instead.

@@ -67,6 +67,7 @@ func (w *world) act(e schedule.Event, on []*machine) {
 		w.swapAddresses(on)
 	case schedule.Damage:
 		each(func(s *machine) { s.damage(e) })
+	case schedule.Preload: // in virtual time, a start takes no time anyway
 	case schedule.RestoreFiles:
 		each((*machine).restoreFiles)
 	case schedule.Scrub:

@@ -25,7 +25,8 @@
 //
 // "make testbaddisk-processes" draws one cell for each fault, or runs CELLS, with real processes, TLS and ext4 on devices that
 // stall and lose power. Read errors, write errors and a read-only disk are injected inside the process. It allows 30 s for an
-// outage, because the machine may be busy.
+// outage, because the machine may be busy. For the same reason, the server that returns late after a power cut is started in
+// advance and suspended, so only the simulator tests exactly how long the others wait for it.
 //
 // It also draws one schedule for each second event, except for copies and changes of members. There, a rolling restart is an
 // upgrade from the latest release, which the simulator cannot run. CELLS=full/data-disk/rolling-restart/during/3 selects by

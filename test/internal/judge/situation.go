@@ -37,7 +37,7 @@ func newSituation(c schedule.Cluster, servers int) situation {
 // covers reports whether the times are still promised after an event. A new kind of event is not covered until it is listed.
 func (s *situation) covers(e *schedule.Event) bool {
 	switch e.Verb {
-	case schedule.Start, schedule.Snapshot, schedule.RestoreFiles, schedule.AwaitWrite, schedule.StepClock:
+	case schedule.Start, schedule.Preload, schedule.Snapshot, schedule.RestoreFiles, schedule.AwaitWrite, schedule.StepClock:
 		return true
 	case schedule.Stop: // after a timed one, the next event may meet a server that is still starting
 		return e.For == 0 && s.victim == "" && !slices.ContainsFunc(e.On, isClient)

@@ -26,6 +26,7 @@ const (
 	Pause         Verb = "pause"
 	Isolate       Verb = "isolate"         // from all other nodes; applications still reach it
 	Start         Verb = "start"           // ends the six faults above
+	Preload       Verb = "preload"         // prepares stopped servers, whose next event must be Start, so that it takes no time
 	CutInSnapshot Verb = "cut-in-snapshot" // cuts the power when a percentage of the next snapshot is written
 	Copy          Verb = "copy"            // starts a copy of a server's disks on a spare machine
 	StepClock     Verb = "step-clock"      // sets the time of day forward or back
@@ -110,6 +111,7 @@ var verbs = map[Verb]syntax{
 	Pause:         {"on", "", ofFault},
 	Isolate:       {"on", "", ofFault},
 	Start:         {argument: "on"},
+	Preload:       {argument: "on"},
 	CutInSnapshot: {"on", "", "percent loss seed" + ofFault},
 	Copy:          {"on", "to", ofFault},
 	StepClock:     {"on", "time", ofFault},

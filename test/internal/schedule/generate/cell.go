@@ -144,6 +144,7 @@ func (c *cellScript) cutPower() {
 	c.do(schedule.PowerCut, schedule.Servers)
 	c.endFailover()
 	c.damageFiles()
+	c.do(schedule.Preload, witness) // writes may be lost unless it returns within baddisk.VoterWait
 	c.do(schedule.Start, victim, peer)
 	c.wait(lateReturn)
 	c.do(schedule.Start, witness)
