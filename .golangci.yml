@@ -35,5 +35,8 @@ linters:
     rules:
       - path: _test\.go
         linters: [forcetypeassert, unparam]
+      # age has deprecated X25519 keys. Users' backups and hosts' sealing keys have them, so they must keep working.
+      - text: 'SA1019: filippo\.io/age\..*X25519.*not post-quantum'
+        linters: [staticcheck]
 formatters:
   enable: [gofmt]

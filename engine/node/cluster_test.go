@@ -19,7 +19,7 @@ import (
 )
 
 // inVirtualTime runs a test in virtual time, in which a busy machine causes no election and no timeout. The test must not be
-// parallel, because it limits the process to one thread: the race detector of Go 1.26 can crash if two threads fire timers of
+// parallel, because it limits the process to one thread: the race detector can crash if two threads fire timers of
 // the same bubble at once (go.dev/issue/78156).
 func inVirtualTime(t *testing.T, f func(t *testing.T)) {
 	t.Helper()

@@ -40,7 +40,7 @@ func (s *Step) attributes(key Key, before map[string]string) map[string]string {
 	a := map[string]string{}
 	put := func(name, value string) { // omits empty values, so that adding an attribute changes no hash
 		if value != "" {
-			a[name] = shown(value)
+			a[name] = shownAgain(value, before[name])
 		}
 	}
 	vars := func(prefix string, values map[string]Value) {
@@ -53,7 +53,7 @@ func (s *Step) attributes(key Key, before map[string]string) map[string]string {
 			case v.secret:
 				a[prefix+name] = hmacPrefix + key.sum(s.Name, prefix+name, v.text)
 			default:
-				a[prefix+name] = shown(v.text)
+				a[prefix+name] = shownAgain(v.text, was)
 			}
 		}
 	}
@@ -119,6 +119,15 @@ func shown(value string) string {
 		return digest(value)
 	}
 	return value
+}
+
+// shownAgain is like shown, but keeps the digest that the previous run recorded for the same value. Each version of
+// Unicode makes more characters printable, which must not change the hash of a step.
+func shownAgain(value, was string) string {
+	if was == digest(value) {
+		return was
+	}
+	return shown(value)
 }
 
 func digest(s string) string {

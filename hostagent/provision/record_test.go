@@ -58,6 +58,22 @@ func TestHashes(t *testing.T) {
 	golden(t, "hashes", b.String())
 }
 
+// A build with older Unicode tables records the digest of a value that this build would show.
+func TestValueThatBecamePrintable(t *testing.T) {
+	const value = "/srv/\U0001FAE9" // assigned in Unicode 16
+	step := Step{Name: "s", Shell: &Shell{Script: "true", Dir: value, Env: map[string]Value{"A": Plain(value)}}}
+	before := step.attributes(Key{}, nil)
+	before["dir"] = digest(value)
+	before["env.A"] = digest(value)
+	if got := step.attributes(Key{}, before); hash(got) != hash(before) {
+		t.Errorf("the attributes have changed from %v to %v", before, got)
+	}
+	step.Shell.Dir = "/srv"
+	if got := step.attributes(Key{}, before); got["dir"] != "/srv" {
+		t.Errorf("the changed directory is recorded as %q", got["dir"])
+	}
+}
+
 // The hash covers what a step does, but not when or how often it runs.
 func TestWhatIsHashed(t *testing.T) {
 	base := func() Step {

@@ -5,7 +5,7 @@ runs:
   steps:
     - uses: actions/setup-go@v6
       with:
-        go-version: 1.26.x
+        go-version: 1.27.x
         check-latest: true
         cache: false # most jobs run as root, which has its own caches
     - uses: hashicorp/setup-terraform@v3

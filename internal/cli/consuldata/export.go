@@ -109,10 +109,12 @@ var knownFields = []string{"key", "flags", "value", "namespace", "partition", "s
 
 // withLine adds the line number of offset to a decoding error.
 func withLine(text []byte, offset int64, err error) error {
+	truncated := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 	if e, ok := errors.AsType[*json.SyntaxError](err); ok {
 		offset = e.Offset
+		truncated = strings.HasPrefix(e.Error(), "unexpected end")
 	}
-	if errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) {
+	if truncated {
 		offset, err = int64(len(bytes.TrimSpace(text))), errors.New("it is truncated")
 	}
 	line := 1 + bytes.Count(text[:min(offset, int64(len(text)))], []byte("\n"))

@@ -84,7 +84,7 @@ func TestReadSnapshot(t *testing.T) {
 func TestReadRefuses(t *testing.T) {
 	whole := consuldatatest.Snapshot(sample()...)
 	flipped := bytes.Clone(whole)
-	flipped[len(flipped)/2] ^= 1
+	flipped[len(flipped)-8] ^= 1 // in gzip's checksum
 	state := func(b string) []byte { return consuldatatest.Archive([]byte("{}"), []byte(b)) }
 	for name, tc := range map[string]struct {
 		file []byte
@@ -119,6 +119,22 @@ func TestReadRefuses(t *testing.T) {
 	stop := errors.New("enough")
 	if err := consuldata.Read(bytes.NewReader(whole), func(consuldata.Entry) error { return stop }); !errors.Is(err, stop) {
 		t.Errorf("got %v, want the callback's error", err)
+	}
+}
+
+// A flipped bit is refused unless it changes no content, such as the distance of a match in a run of equal bytes.
+func TestReadFlippedBits(t *testing.T) {
+	whole := consuldatatest.Snapshot(consuldata.Entry{Key: "a", Flags: 7, Value: bytes.Repeat([]byte("v"), 4<<10)})
+	want, err := read(whole)
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range whole {
+		flipped := bytes.Clone(whole)
+		flipped[i] ^= 1 << (i % 8)
+		if got, err := read(flipped); err == nil && !reflect.DeepEqual(got, want) {
+			t.Errorf("the snapshot is accepted with other keys after a bit of byte %d has flipped", i)
+		}
 	}
 }
 

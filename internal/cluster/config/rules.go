@@ -126,7 +126,7 @@ var (
 		lines := machines.PublicKeys(value)
 		return len(lines) > 0 && !slices.ContainsFunc(lines, func(line string) bool {
 			_, _, _, _, err := ssh.ParseAuthorizedKey([]byte(line))
-			return err != nil
+			return err != nil && !dsaLine.MatchString(line)
 		})
 	})
 	addressRange = holds("range", "not an address range that starts at its first address", "Write it with its length: 203.0.113.0/24, or 203.0.113.7/32 for one address.", func(value string) bool {
@@ -134,6 +134,9 @@ var (
 		return err == nil && p == p.Masked()
 	})
 )
+
+// dsaLine matches a line of authorized_keys with a DSA key, which package ssh cannot parse. The machine may accept it.
+var dsaLine = regexp.MustCompile(`(^|\s)ssh-dss\s+AAAAB3NzaC1kc3M[0-9A-Za-z+/]+=*(\s|$)`)
 
 // binaryVersion accepts a version that a cluster can be pinned to.
 func binaryVersion(value string) *problem.Error {

@@ -58,3 +58,16 @@ func TestBinaryVersion(t *testing.T) {
 		}
 	}
 }
+
+func TestPublicKeysWithDSA(t *testing.T) {
+	const usable = "ssh-ed25519 AAAAC3NzaC1lZDI1NTE5AAAAIAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAAA\n"
+	for line, want := range map[string]bool{
+		"ssh-dss AAAAB3NzaC1kc3MAAACBAA== old": true,
+		"ssh-dss":                              false,
+		"ssh-dss no-key":                       false,
+	} {
+		if err := publicKeys(usable + line); (err == nil) != want {
+			t.Errorf("%q: %v", line, err)
+		}
+	}
+}

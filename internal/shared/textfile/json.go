@@ -118,9 +118,8 @@ var mistakes = []struct{ says, words string }{
 	{"after object key", "a colon is missing before %s"},
 	{"after array element", "a comma or ] is missing before %s"},
 	{"after top-level value", "unexpected %s after the end of the value"},
-	{"in string escape code", `\%s is not a valid escape sequence: write \\ for a backslash`},
-	{"hexadecimal character escape", `\u must be followed by four hexadecimal digits`},
-	{"in string literal", "a string must end on the line where it starts: close its quotes, or write \\n and \\t"},
+	{"invalid escape sequence", `\%s is not a valid escape sequence: write \\ for a backslash`},
+	{"in string", "a string must end on the line where it starts: close its quotes, or write \\n and \\t"},
 	{"numeric literal", "invalid number"},
 	{"max depth", "values are nested too deeply"},
 	{"in literal", "write true, false or null, in lower case"},
@@ -133,9 +132,18 @@ func syntax(text []byte, s *json.SyntaxError) error {
 		e.What = "the input ends in the middle of a value"
 		return e
 	}
-	offset := max(int(s.Offset)-1, 0)
+	read := text[:s.Offset] // ends with the wrong character or escape sequence
+	if strings.HasPrefix(s.Error(), "invalid escape sequence") && strings.Contains(s.Error(), `\u`) {
+		if start := bytes.LastIndex(read, []byte(`\u`)); start >= 0 && len(read)-start <= len(`\u0000`) {
+			e := at(text, start+1)
+			e.What = `\u must be followed by four hexadecimal digits`
+			return e
+		}
+	}
+	_, size := utf8.DecodeLastRune(read)
+	offset := len(read) - size
 	e := at(text, offset)
-	r, _ := utf8.DecodeRune(text[offset:])
+	r, _ := utf8.DecodeRune(text[offset:]) // after a backslash, only the first byte of the character was read
 	shown := string(r)
 	if !strconv.IsPrint(r) || r == ' ' {
 		shown = fmt.Sprintf("%U", r)

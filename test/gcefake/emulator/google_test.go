@@ -4,6 +4,7 @@
 package emulator
 
 import (
+	"net/http"
 	"testing"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
@@ -115,8 +116,8 @@ func TestZoneOut(t *testing.T) {
 	c.SetOut("us-west2-a", true)
 	// By default, Google's client retries a 503 until the context is done.
 	once := gax.WithRetry(func() gax.Retryer { return nil })
-	seen := func(partial *bool) (names, unreachable []string, err error) {
-		rows := c.instances.AggregatedList(t.Context(), &computepb.AggregatedListInstancesRequest{Project: project, ReturnPartialSuccess: partial}, once)
+	seen := func() (names, unreachable []string, err error) {
+		rows := c.instances.AggregatedList(t.Context(), &computepb.AggregatedListInstancesRequest{Project: project}, once)
 		for {
 			row, err := rows.Next()
 			if err == iterator.Done { //nolint:errorlint // as the library documents
@@ -133,9 +134,18 @@ func TestZoneOut(t *testing.T) {
 			}
 		}
 	}
-	_, _, err := seen(nil)
-	refused(t, err, 503, "backendError", "")
-	names, unreachable, err := seen(new(true))
+	// A client that selects no dated version of the API must ask for a partial list.
+	for query, want := range map[string]int{"": http.StatusServiceUnavailable, "?returnPartialSuccess=true": http.StatusOK} {
+		resp, err := http.Get(c.url + "/compute/v1/projects/" + project + "/aggregated/instances" + query)
+		if err != nil {
+			t.Fatal(err)
+		}
+		resp.Body.Close()
+		if resp.StatusCode != want {
+			t.Errorf("the list with the query %q has the status %d, want %d", query, resp.StatusCode, want)
+		}
+	}
+	names, unreachable, err := seen()
 	if err != nil || len(names) != 1 || len(unreachable) != 1 || unreachable[0] != "zones/us-west2-a" {
 		t.Errorf("seen %v, unreachable %v, %v", names, unreachable, err)
 	}

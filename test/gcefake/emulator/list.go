@@ -106,14 +106,22 @@ func (s *Server) Unlist(resources ...string) {
 	}
 }
 
+// alwaysPartialSince is the first dated version of the API that has no parameter returnPartialSuccess.
+const alwaysPartialSince = "2026-09-01"
+
+// acceptsPartialList reports whether an aggregated list may omit the zones that are unavailable.
+func (r *request) acceptsPartialList() bool {
+	return r.version >= alwaysPartialSince || r.query.Get("returnPartialSuccess") == "true"
+}
+
 // aggregated responds to an aggregated list request with the resources by scope, and a warning for each empty scope. An
-// unavailable zone fails the whole request, unless returnPartialSuccess is set.
+// unavailable zone fails the whole request, unless it accepts a partial list.
 func aggregated[T resource](s *Server, r *request, into proto.Message, t table[T]) (answer, error) {
 	var all []listed[T]
 	out := map[string]bool{} // unavailable scopes
 	for _, key := range slices.Concat(zoneScopes(s), regionScopes(s)) {
 		if out[key] = s.mu.out[strings.TrimPrefix(key, "zones/")] && t.zonal; out[key] {
-			if r.query.Get("returnPartialSuccess") != "true" {
+			if !r.acceptsPartialList() {
 				return nil, BackendError(http.StatusServiceUnavailable)
 			}
 			continue

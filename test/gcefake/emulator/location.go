@@ -132,8 +132,8 @@ func (s *Server) SetExhausted(zone string, exhausted bool) {
 	s.mu.exhausted[zone] = exhausted
 }
 
-// SetOut sets whether a zone's API is unavailable. Requests for such a zone fail, as do aggregated lists without
-// returnPartialSuccess. The zone's instances keep running.
+// SetOut sets whether a zone's API is unavailable. Requests for such a zone fail, as do aggregated lists that
+// must be complete. The zone's instances keep running.
 func (s *Server) SetOut(zone string, out bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()

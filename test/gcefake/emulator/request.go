@@ -23,6 +23,7 @@ type request struct {
 	params    map[string]string // path parameters
 	path      string            // relative to the API root
 	query     url.Values
+	version   string // the dated version of the API that the client selected, if any
 	body      []byte
 	admin     bool            // it was sent to AdminPath
 	fail      *OperationError // injected error for its operation

@@ -146,6 +146,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	call := &Call{Time: s.config.Clock.Now(), Path: strings.TrimPrefix(hr.URL.Path, "/compute/v1/"), RequestID: hr.URL.Query().Get("requestId")}
 	matched, violations := s.config.Document.Match(hr.Method, hr.URL.EscapedPath())
 	r := &request{method: matched.Method, params: matched.Params, path: call.Path, query: hr.URL.Query(), body: body, admin: admin}
+	r.version = hr.Header.Get("X-Goog-Api-Version")
 	if r.method != nil {
 		call.Method, call.Scope, call.Name = r.method.ID, r.scope(), r.name()
 		violations = append(violations, s.config.Document.Check(r.method, r.query, body)...)

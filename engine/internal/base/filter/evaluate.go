@@ -180,7 +180,7 @@ func (e *evaluation) compare(x *grammar.MatchExpression, from any, path []string
 		return false, err
 	}
 	defer func() {
-		if recover() != nil { // go-bexpr panics for "is empty" on a number, for example
+		if recover() != nil { // go-bexpr panics for "matches" on a nil pointer, for example
 			ok, err = false, fmt.Errorf("%q cannot be applied to %s", operatorText[x.Operator], x.Selector)
 		}
 	}()

@@ -61,6 +61,31 @@ func TestFieldsOfLists(t *testing.T) {
 	}
 }
 
+// TestOperators applies every operator of Consul's filters, and requires that the others of go-bexpr are refused.
+func TestOperators(t *testing.T) {
+	for text, want := range map[string]bool{
+		`Service.Port == 80`:           true,
+		`Service.Port != 80`:           false,
+		`v1 in Service.Tags`:           true,
+		`v1 not in Service.Tags`:       false,
+		`Service.Tags contains v1`:     true,
+		`Service.Tags not contains v1`: false,
+		`Service.Tags is empty`:        false,
+		`Service.Tags is not empty`:    true,
+		`Node.Node matches "^a"`:       true,
+		`Node.Node not matches "^a"`:   false,
+	} {
+		if got, err := apply(t.Context(), text, 0, entry); err != nil || got != want {
+			t.Errorf("%s: %t, %v", text, got, err)
+		}
+	}
+	for _, text := range []string{`Service.Tags is nil`, `Service.Tags is not nil`} {
+		if _, err := apply(t.Context(), text, 0, entry); err == nil || !strings.Contains(err.Error(), "is not supported") {
+			t.Errorf("%s: %v, want a refusal", text, err)
+		}
+	}
+}
+
 func TestFieldsOfConsul(t *testing.T) {
 	proxied := entry
 	proxied.Service.TaggedAddresses = map[string]api.ServiceAddress{"wan": {Port: 81}}

@@ -150,9 +150,18 @@ func startsWithOperator(text string) bool {
 	return false
 }
 
+// operatorText has the operators of Consul's filters, as they are written after a selector. go-bexpr parses more.
 var operatorText = map[grammar.MatchOperator]string{
-	grammar.MatchEqual: "==", grammar.MatchNotEqual: "!=", grammar.MatchIn: "contains", grammar.MatchNotIn: "not contains",
-	grammar.MatchIsEmpty: "is empty", grammar.MatchIsNotEmpty: "is not empty", grammar.MatchMatches: "matches", grammar.MatchNotMatches: "not matches",
+	grammar.MatchEqual:       "==",
+	grammar.MatchNotEqual:    "!=",
+	grammar.MatchIn:          "contains",
+	grammar.MatchNotIn:       "not contains",
+	grammar.MatchContains:    "contains",
+	grammar.MatchNotContains: "not contains",
+	grammar.MatchIsEmpty:     "is empty",
+	grammar.MatchIsNotEmpty:  "is not empty",
+	grammar.MatchMatches:     "matches",
+	grammar.MatchNotMatches:  "not matches",
 }
 
 // compile prepares the comparisons of an expression.
@@ -171,13 +180,17 @@ func (f *Filter) compile(work *cpugate.Work, e grammar.Expression, regexps *patt
 		}
 		return f.compile(work, e.Inner, regexps)
 	case *grammar.MatchExpression:
+		operator, supported := operatorText[e.Operator]
+		if !supported {
+			return fmt.Errorf("%s: the operator %q is not supported", e.Selector, strings.ToLower(e.Operator.String()))
+		}
 		var c comparison
 		if e.Operator == grammar.MatchMatches || e.Operator == grammar.MatchNotMatches {
 			if c.regexpSize, err = addRegexp(regexps, e.Value.Raw); err != nil {
 				return err
 			}
 		}
-		text := "V " + operatorText[e.Operator]
+		text := "V " + operator
 		if e.Value != nil {
 			text += " " + literal(e.Value.Raw)
 		}

@@ -108,7 +108,8 @@ func NewServer(cfg Config) *http.Server {
 		MaxHeaderBytes:    maxHeaderBytes,
 		ErrorLog:          cfg.Logger.StandardLogger(&hclog.StandardLoggerOptions{ForceLevel: hclog.Debug}),
 	}
-	if cfg.Admission == nil { // a node's own gate would come with its connections
+	s.MaxHeaderValueCount = s.MaxHeaderBytes // headers are limited by their size, not by their number
+	if cfg.Admission == nil {                // a node's own gate would come with its connections
 		g := cpugate.New(cpus.Count(), nil)
 		s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 			return g.For(ctx, budget.Remote(conn.RemoteAddr().String()))

@@ -81,6 +81,7 @@ func streamSettings() (*http.Protocols, *http.HTTP2Config) {
 func NewStreamServer(handler http.Handler) *http.Server {
 	const addedBytes = 4 << 10 // for the headers that are added after headerBytes
 	s := &http.Server{Handler: handler, ReadHeaderTimeout: connectTimeout, MaxHeaderBytes: maxHeaderBytes + addedBytes}
+	s.MaxHeaderValueCount = s.MaxHeaderBytes // a client node checks only the size of the headers that it relays
 	s.Protocols, s.HTTP2 = streamSettings()
 	return s
 }

@@ -113,6 +113,7 @@ func withBothServers(t *testing.T, limits admission.Limits, test func(*testing.T
 				s.ledger = controller.Ledger()
 				s.conns = newConnTable(controller, limits, 2)
 				standard := &http.Server{ReadHeaderTimeout: time.Minute, WriteTimeout: 40 * time.Second, MaxHeaderBytes: 64 << 10, Handler: controller.Handler(s, httpapi.Traits, identify)}
+				standard.MaxHeaderValueCount = standard.MaxHeaderBytes // as in wiring.NewServer
 				s.conns.attach(standard, false)
 				var brief func(*http.Request) bool
 				if fast {

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
 
-// A zone outage does not affect a cluster without resources in that zone. Without returnPartialSuccess, every step of
+// A zone outage does not affect a cluster without resources in that zone. Without partial lists, every step of
 // this test fails.
 func TestOtherZoneOut(t *testing.T) {
 	c := newCloud(t, emulator.Config{})

@@ -2,4 +2,4 @@
 // module that exists only in this folder, it adds nothing to the published API. test/bench/go.mod selects its dependencies.
 module github.com/holdfastdb/terraform-provider-holdfast/engine/viewtest
 
-go 1.26.0
+go 1.27.0

@@ -35,7 +35,7 @@ func (c *Client) ListAddresses(ctx context.Context) (out []model.Address, allowe
 		return nil, false, nil
 	}
 	pairs, err := all(ctx, c, "addresses.aggregatedList", c.project, func(ctx context.Context) func() (computeapi.AddressesScopedListPair, error) {
-		return c.addresses.AggregatedList(ctx, &computepb.AggregatedListAddressesRequest{Project: c.project, ReturnPartialSuccess: new(true)}, noRetry).Next
+		return c.addresses.AggregatedList(ctx, &computepb.AggregatedListAddressesRequest{Project: c.project}, noRetry).Next
 	})
 	if errors.Is(err, model.ErrPermission) {
 		c.unreserved.Store(true)

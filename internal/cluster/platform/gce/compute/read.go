@@ -83,7 +83,7 @@ func all[T any](ctx context.Context, c *Client, call, name string, begin func(co
 func (c *Client) listInstances(ctx context.Context, filter string) (out []model.Instance, silent []string, err error) {
 	pairs, err := all(ctx, c, "instances.aggregatedList", c.project, func(ctx context.Context) func() (computeapi.InstancesScopedListPair, error) {
 		silent = nil
-		rows := c.instances.AggregatedList(ctx, &computepb.AggregatedListInstancesRequest{Project: c.project, Filter: &filter, ReturnPartialSuccess: new(true)}, noRetry)
+		rows := c.instances.AggregatedList(ctx, &computepb.AggregatedListInstancesRequest{Project: c.project, Filter: &filter}, noRetry)
 		return func() (computeapi.InstancesScopedListPair, error) {
 			row, err := rows.Next()
 			silent = append(silent, unreachableZones(rows.Response)...) // each page has its own list
@@ -104,7 +104,7 @@ func (c *Client) listInstances(ctx context.Context, filter string) (out []model.
 func (c *Client) listDisks(ctx context.Context, filter string) (out []model.Disk, silent []string, err error) {
 	pairs, err := all(ctx, c, "disks.aggregatedList", c.project, func(ctx context.Context) func() (computeapi.DisksScopedListPair, error) {
 		silent = nil
-		rows := c.disks.AggregatedList(ctx, &computepb.AggregatedListDisksRequest{Project: c.project, Filter: &filter, ReturnPartialSuccess: new(true)}, noRetry)
+		rows := c.disks.AggregatedList(ctx, &computepb.AggregatedListDisksRequest{Project: c.project, Filter: &filter}, noRetry)
 		return func() (computeapi.DisksScopedListPair, error) {
 			row, err := rows.Next()
 			silent = append(silent, unreachableZones(rows.Response)...) // each page has its own list

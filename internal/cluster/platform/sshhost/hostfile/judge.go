@@ -91,7 +91,13 @@ func judge(lines []Line, name string, key ssh.PublicKey) (Verdict, Line) {
 
 // valid reports whether c is a currently valid host certificate for name. It also verifies the signature.
 func valid(c *ssh.Certificate, name string) bool {
-	return c.CertType == ssh.HostCert && new(ssh.CertChecker).CheckCert(name, c) == nil
+	switch {
+	case c.CertType != ssh.HostCert:
+		return false
+	case len(c.ValidPrincipals) == 0:
+		return validWithoutPrincipals(c)
+	}
+	return new(ssh.CertChecker).CheckCert(name, c) == nil
 }
 
 func plain(key ssh.PublicKey) ssh.PublicKey {

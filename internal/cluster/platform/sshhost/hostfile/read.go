@@ -103,7 +103,7 @@ func parse(line string) (Line, error) {
 		return Line{}, err
 	}
 	l.names = fields[0]
-	if l.Key, err = ssh.ParsePublicKey(blob); err != nil {
+	if l.Key, err = parseKey(blob); err != nil {
 		return Line{}, err
 	}
 	if l.Key.Type() != fields[1] {
