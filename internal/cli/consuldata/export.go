@@ -112,7 +112,7 @@ func withLine(text []byte, offset int64, err error) error {
 	truncated := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF)
 	if e, ok := errors.AsType[*json.SyntaxError](err); ok {
 		offset = e.Offset
-		truncated = strings.HasPrefix(e.Error(), "unexpected end")
+		truncated = endsEarly(text)
 	}
 	if truncated {
 		offset, err = int64(len(bytes.TrimSpace(text))), errors.New("it is truncated")
@@ -122,4 +122,11 @@ func withLine(text []byte, offset int64, err error) error {
 		return fmt.Errorf("line %d: %w", line, err)
 	}
 	return fmt.Errorf("%w: line %d: %w", ErrDamaged, line, err)
+}
+
+// endsEarly reports whether text is only the beginning of a JSON value. A decoder that reads tokens reports that as a
+// syntax error like any other.
+func endsEarly(text []byte) bool {
+	err := json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage))
+	return errors.Is(err, io.ErrUnexpectedEOF)
 }
