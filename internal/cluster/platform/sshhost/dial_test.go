@@ -5,6 +5,7 @@ package sshhost
 
 import (
 	"context"
+	"crypto/ed25519"
 	"encoding/pem"
 	"errors"
 	"fmt"
@@ -404,5 +405,33 @@ func TestAttempts(t *testing.T) {
 	}
 	if len(cfg.Attempts) != 0 {
 		t.Error("the slot was not released")
+	}
+}
+
+// agentWithDSA lists a DSA key before its other keys, as OpenSSH's agent may.
+type agentWithDSA struct{ agent.Agent }
+
+func (a agentWithDSA) List() ([]*agent.Key, error) {
+	keys, err := a.Agent.List()
+	dsa := &agent.Key{Format: "ssh-dss", Blob: ssh.Marshal(struct{ Type, P, Q, G, Y string }{"ssh-dss", "p", "q", "g", "y"})}
+	return append([]*agent.Key{dsa}, keys...), err
+}
+
+func TestUnsupportedKeysOfAnAgentAreSkipped(t *testing.T) {
+	ring := agent.NewKeyring()
+	socket := listenAsAgent(t, agentWithDSA{ring})
+	if _, err := loadFromAgent(socket); !errors.Is(err, ErrNoKey) || !strings.Contains(err.Error(), "unsupported types") {
+		t.Errorf("with only a DSA key: %v", err)
+	}
+	if err := ring.Add(agent.AddedKey{PrivateKey: ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))}); err != nil {
+		t.Fatal(err)
+	}
+	c, err := loadFromAgent(socket)
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer c.close()
+	if len(c.signers) != 1 || c.signers[0].PublicKey().Type() != ssh.KeyAlgoED25519 {
+		t.Errorf("the keys are %v", c.signers)
 	}
 }

@@ -144,14 +144,26 @@ func loadFromAgent(socket string) (*credentials, error) {
 		return nil, fmt.Errorf("%w: the ssh-agent does not respond: %w", ErrNoKey, err)
 	}
 	signers, err := agent.NewClient(conn).Signers()
-	if err == nil && len(signers) == 0 {
+	held := len(signers)
+	signers = slices.DeleteFunc(signers, isUnsupported)
+	switch {
+	case err != nil:
+	case held == 0:
 		err = errors.New("it holds no key")
+	case len(signers) == 0:
+		err = errors.New("it holds only keys of unsupported types, such as DSA")
 	}
 	if err != nil {
 		_ = conn.Close()
 		return nil, fmt.Errorf("%w: the ssh-agent at %s: %w", ErrNoKey, socket, err)
 	}
 	return &credentials{signers: signers, source: "the ssh-agent at " + socket, agent: conn}, nil
+}
+
+// isUnsupported reports whether package ssh does not know the type of a key that an ssh-agent lists.
+func isUnsupported(s ssh.Signer) bool {
+	_, err := ssh.ParsePublicKey(s.PublicKey().Marshal())
+	return err != nil
 }
 
 // keysPerConnection is how many keys are offered per connection. sshd disconnects after MaxAuthTries, which defaults to 6.

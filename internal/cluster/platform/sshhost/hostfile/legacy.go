@@ -34,7 +34,8 @@ func parseKey(blob []byte) (ssh.PublicKey, error) {
 }
 
 // validWithoutPrincipals checks a certificate that names no host, as ssh-keygen writes it without -n. It is valid for
-// all hosts for which its authority is trusted. The other checks are those of ssh.CertChecker.
+// all hosts for which its authority is trusted. The other checks are those of ssh.CertChecker, except that an
+// authority on a security key must have been touched for the signature.
 func validWithoutPrincipals(c *ssh.Certificate) bool {
 	now := uint64(time.Now().Unix())
 	if len(c.CriticalOptions) > 0 || now < c.ValidAfter || now >= c.ValidBefore {
