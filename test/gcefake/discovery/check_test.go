@@ -113,7 +113,7 @@ func TestCheck(t *testing.T) {
 		{"boolean parameter", "instances.stop", "discardLocalSsd=yes", "", `query.discardLocalSsd: "yes" is neither true nor false`},
 		{"number parameter", "disks.list", "maxResults=many", "", `query.maxResults: "many" is no uint32`},
 		{"negative number", "disks.list", "maxResults=-1", "", `query.maxResults: "-1" is no uint32`},
-		{"enum of a parameter", "instances.list", "view=ALL", "", `query.view: "ALL" is not one of`},
+		{"enum of a parameter", "instances.update", "minimalAction=ALL", `{"name":"a"}`, `query.minimalAction: "ALL" is not one of`},
 		{"int64 of a parameter", "instances.getSerialPortOutput", "start=x", "", `query.start: "x" is no int64`},
 		{"mask in snake case", "disks.update", "updateMask=provisioned_iops", `{"name":"d"}`, "query.updateMask"},
 	} {

@@ -5,7 +5,9 @@ package emulator
 
 import (
 	"encoding/base64"
+	"maps"
 	"net/http"
+	"net/url"
 	"slices"
 	"strconv"
 	"strings"
@@ -106,12 +108,26 @@ func (s *Server) Unlist(resources ...string) {
 	}
 }
 
-// alwaysPartialSince is the first dated version of the API that has no parameter returnPartialSuccess.
-const alwaysPartialSince = "2026-09-01"
+const (
+	partialParameter = "returnPartialSuccess"
+	// alwaysPartialSince is the first dated version of the API that lacks partialParameter.
+	alwaysPartialSince = "2026-09-01"
+)
 
 // acceptsPartialList reports whether an aggregated list may omit the zones that are unavailable.
 func (r *request) acceptsPartialList() bool {
-	return r.version >= alwaysPartialSince || r.query.Get("returnPartialSuccess") == "true"
+	return r.version >= alwaysPartialSince || r.query.Get(partialParameter) == "true"
+}
+
+// documentedQuery returns the parameters that the discovery document must allow. The document describes a dated version
+// of the API, but clients of earlier versions may still send partialParameter with a list request.
+func (r *request) documentedQuery() url.Values {
+	query := maps.Clone(r.query)
+	isList := strings.HasSuffix(r.method.ID, ".list") || strings.HasSuffix(r.method.ID, ".aggregatedList")
+	if isList && r.version < alwaysPartialSince {
+		query.Del(partialParameter)
+	}
+	return query
 }
 
 // aggregated responds to an aggregated list request with the resources by scope, and a warning for each empty scope. An

@@ -149,7 +149,7 @@ func (s *Server) ServeHTTP(w http.ResponseWriter, hr *http.Request) {
 	r.version = hr.Header.Get("X-Goog-Api-Version")
 	if r.method != nil {
 		call.Method, call.Scope, call.Name = r.method.ID, r.scope(), r.name()
-		violations = append(violations, s.config.Document.Check(r.method, r.query, body)...)
+		violations = append(violations, s.config.Document.Check(r.method, r.documentedQuery(), body)...)
 	}
 	call.Violations = violations
 
