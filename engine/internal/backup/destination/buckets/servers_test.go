@@ -71,7 +71,7 @@ func write(t *testing.T, name, text string) string {
 
 // startS3 starts an S3 server. Versity's library supports only one at a time per process.
 func startS3(t *testing.T) *server {
-	s := &server{wire: newWire(t), denied: "No user exists with the provided access key ID", missing: "NoSuchBucket"}
+	s := &server{wire: newWire(t), denied: "Access Key Id you provided does not exist", missing: "NoSuchBucket"}
 	dir, side := t.TempDir(), t.TempDir()
 	if err := os.Mkdir(filepath.Join(dir, "backups"), 0o700); err != nil {
 		t.Fatal(err)
