@@ -5,11 +5,14 @@ package emulator
 
 import (
 	"net/http"
+	"net/url"
 	"testing"
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/googleapis/gax-go/v2"
 	"google.golang.org/api/iterator"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/discovery"
 )
 
 // TestMachineTypeChanges changes the type of stopped instances.
@@ -208,5 +211,26 @@ func TestAddresses(t *testing.T) {
 	remove("d")
 	if err := release("kept"); err != nil {
 		t.Error(err)
+	}
+}
+
+// Only a valid returnPartialSuccess of an undated list request is exempt from the discovery document.
+func TestDocumentedQuery(t *testing.T) {
+	for _, tc := range []struct {
+		method, version string
+		values          []string
+		checked         bool
+	}{
+		{"compute.disks.aggregatedList", "", []string{"true"}, false},
+		{"compute.disks.list", "", []string{"false"}, false},
+		{"compute.disks.list", "", []string{"yes"}, true},
+		{"compute.disks.list", "", []string{"true", "true"}, true},
+		{"compute.disks.list", "2026-09-01", []string{"true"}, true},
+		{"compute.disks.get", "", []string{"true"}, true},
+	} {
+		r := request{method: &discovery.Method{ID: tc.method}, version: tc.version, query: url.Values{partialParameter: tc.values}}
+		if got := r.documentedQuery().Has(partialParameter); got != tc.checked {
+			t.Errorf("%+v: the parameter is checked: %t", tc, got)
+		}
 	}
 }

@@ -124,7 +124,9 @@ func (r *request) acceptsPartialList() bool {
 func (r *request) documentedQuery() url.Values {
 	query := maps.Clone(r.query)
 	isList := strings.HasSuffix(r.method.ID, ".list") || strings.HasSuffix(r.method.ID, ".aggregatedList")
-	if isList && r.version < alwaysPartialSince {
+	values := query[partialParameter]
+	isBoolean := len(values) == 1 && (values[0] == "true" || values[0] == "false")
+	if isList && isBoolean && r.version < alwaysPartialSince {
 		query.Del(partialParameter)
 	}
 	return query
