@@ -124,7 +124,7 @@ func withLine(text []byte, offset int64, err error) error {
 	return fmt.Errorf("%w: line %d: %w", ErrDamaged, line, err)
 }
 
-// endsEarly reports whether text is only the beginning of a JSON value. A decoder that reads tokens reports that as a
+// endsEarly reports whether text is only the beginning of a JSON value. After Decoder.More, a decoder reports that as a
 // syntax error like any other.
 func endsEarly(text []byte) bool {
 	err := json.NewDecoder(bytes.NewReader(text)).Decode(new(json.RawMessage))

@@ -160,7 +160,7 @@ func loadFromAgent(socket string) (*credentials, error) {
 	return &credentials{signers: signers, source: "the ssh-agent at " + socket, agent: conn}, nil
 }
 
-// isUnsupported reports whether package ssh does not know the type of a key that an ssh-agent lists.
+// isUnsupported reports whether package ssh cannot parse a key or certificate that an ssh-agent lists.
 func isUnsupported(s ssh.Signer) bool {
 	_, err := ssh.ParsePublicKey(s.PublicKey().Marshal())
 	return err != nil
