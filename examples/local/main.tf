@@ -45,7 +45,7 @@ resource "holdfast_cluster" "local" {
   stores        = [for i in range(var.failover_mode == "among-stores" ? 2 : 1) : { disk = { size_gb = 10 }, filesystem = "ext4" }]
   side_disk     = { size_gb = 25 }
   raft_logstore = { backend = var.backend }
-  wal_failover  = { mode = var.failover_mode }
+  wal_failover  = var.failover_mode == null ? null : { mode = var.failover_mode }
 
   deletion_protection = false # so that make stop can destroy the example
 }
