@@ -123,7 +123,7 @@ func (r *request) acceptsPartialList() bool {
 // of the API, but clients of earlier versions may still send partialParameter with a list request.
 func (r *request) documentedQuery() url.Values {
 	query := maps.Clone(r.query)
-	isList := strings.HasSuffix(r.method.ID, ".list") || strings.HasSuffix(r.method.ID, ".aggregatedList")
+	isList := r.method.Verb() == "list" || r.method.Verb() == "aggregatedList"
 	values := query[partialParameter]
 	isBoolean := len(values) == 1 && (values[0] == "true" || values[0] == "false")
 	if isList && isBoolean && r.version < alwaysPartialSince {
