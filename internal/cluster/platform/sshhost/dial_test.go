@@ -420,7 +420,11 @@ func (a agentWithDSA) List() ([]*agent.Key, error) {
 func TestUnsupportedKeysOfAnAgentAreSkipped(t *testing.T) {
 	ring := agent.NewKeyring()
 	socket := listenAsAgent(t, agentWithDSA{ring})
-	if _, err := loadFromAgent(socket); !errors.Is(err, ErrNoKey) || !strings.Contains(err.Error(), "unsupported types") {
+	unusable, err := loadFromAgent(socket)
+	if err == nil {
+		unusable.close() // the agent's cleanup waits for its connections
+	}
+	if !errors.Is(err, ErrNoKey) || !strings.Contains(err.Error(), "unsupported types") {
 		t.Errorf("with only a DSA key: %v", err)
 	}
 	if err := ring.Add(agent.AddedKey{PrivateKey: ed25519.NewKeyFromSeed(make([]byte, ed25519.SeedSize))}); err != nil {
