@@ -40,6 +40,8 @@ type lease struct {
 	me    agentapi.Apply
 	// names are all current and future nodes, sorted. Acquiring leases in a fixed order keeps two applies from deadlocking.
 	names []string
+	// reported is the ID of the apply that await last reported. Its leases on several agents may end at different times.
+	reported string
 
 	mu sync.Mutex
 	// held has the nodes whose agents have ever granted the lease.
@@ -83,7 +85,6 @@ func (l *lease) release(ctx context.Context) {
 
 // await waits until one agent has granted the lease. An unreachable agent must not block the apply that repairs it.
 func (l *lease) await(ctx context.Context, name string) error {
-	reported := ""
 	for {
 		holder := l.send(ctx, name, l.me)
 		if ctx.Err() != nil {
@@ -93,8 +94,8 @@ func (l *lease) await(ctx context.Context, name string) error {
 			l.held[name] = holder.ID != ""
 			return nil
 		}
-		if reported != holder.ID {
-			reported = holder.ID
+		if l.reported != holder.ID {
+			l.reported = holder.ID
 			l.apply.Step("waiting for another apply: %s is changing the cluster", holder.By)
 		}
 		if !retry.Sleep(ctx, leasePollInterval) {

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -52,6 +53,46 @@ func TestLeaseExcludesOtherApplies(t *testing.T) {
 			t.Errorf("unexpected progress: %q", said)
 		}
 	})
+}
+
+// A waiting apply reports each holder once, even if the agents become free at different times.
+func TestLeaseReportsEachHolderOnce(t *testing.T) {
+	tests := []struct {
+		name                 string
+		holderOfA, holderOfC string
+		want                 []string
+	}{
+		{"one holder", "first", "first", []string{"first"}},
+		{"two holders", "first", "second", []string{"first", "second"}},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				p := threeAgents(t)
+				hold := func(node, holder string) {
+					request := agentapi.Apply{ID: holder, By: holder, Host: "elsewhere"}
+					if _, err := p.Agents[node].Apply(t.Context(), request); err != nil {
+						t.Fatal(err)
+					}
+				}
+				hold("a", test.holderOfA)
+				time.Sleep(agentapi.ApplySilence / 2) // the lease on c expires later than that on a
+				hold("c", test.holderOfC)
+
+				var said []string
+				report := func(format string, args ...any) { said = append(said, fmt.Sprintf(format, args...)) }
+				w := &Apply{Platform: p, Want: clustertest.ThreeNodes(), Step: report}
+				_, done, err := w.acquireLease(t.Context())
+				if err != nil {
+					t.Fatal(err)
+				}
+				done()
+				if !slices.EqualFunc(said, test.want, strings.Contains) {
+					t.Errorf("progress = %q, want one line for each of %q", said, test.want)
+				}
+			})
+		})
+	}
 }
 
 // An apply that was killed on another machine blocks others until its lease expires. An apply that loses its lease is
