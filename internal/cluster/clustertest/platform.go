@@ -73,10 +73,15 @@ type Agent struct {
 	// Applying is the apply in progress, and heard is the time of its last heartbeat.
 	Applying agentapi.Applying
 	heard    time.Time
+	// OnApply, if set, is called before each request for the lease is handled.
+	OnApply func(agentapi.Apply)
 }
 
 // Apply implements agentapi.Applies.
 func (a *Agent) Apply(_ context.Context, c agentapi.Apply) (agentapi.Applying, error) {
+	if a.OnApply != nil {
+		a.OnApply(c)
+	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	next, heard := a.Applying.Next(time.Since(a.heard), c)

@@ -80,7 +80,7 @@ func (w *Apply) acquireLease(ctx context.Context) (_ context.Context, done func(
 func (l *lease) release(ctx context.Context) {
 	over := l.me
 	over.Over = true
-	l.sendAll(context.WithoutCancel(ctx), over)
+	l.sendAll(ctx, over)
 }
 
 // await waits until one agent has granted the lease. An unreachable agent must not block the apply that repairs it.
@@ -159,8 +159,10 @@ func (l *lease) confirm(ctx context.Context) error {
 
 // send sends a request to one agent, and returns the lease's holder, which is empty after a failure. It takes over the lease of
 // a process on this machine that has exited.
+//
+// It ignores the cancellation of ctx. An abandoned request could reach the agent after the release, and acquire the lease again.
 func (l *lease) send(ctx context.Context, name string, request agentapi.Apply) agentapi.Applying {
-	ctx, cancel := context.WithTimeout(ctx, leaseRequestTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaseRequestTimeout)
 	defer cancel()
 	agent := l.apply.cluster().Node(name).Agent()
 	holder, err := agent.Apply(ctx, request)

@@ -95,6 +95,45 @@ func TestLeaseReportsEachHolderOnce(t *testing.T) {
 	}
 }
 
+// A request that is in flight when an apply ends must not acquire the lease again after its release.
+func TestLeaseStaysReleased(t *testing.T) {
+	const delay = leaseRequestTimeout / 2
+	tests := []struct {
+		name string
+		// duration is the time after which the apply is interrupted.
+		duration time.Duration
+	}{
+		{"during the first request", delay / 2},
+		{"during a renewal", delay + leaseRenewInterval + delay/2},
+	}
+	for _, test := range tests {
+		t.Run(test.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				slow := &clustertest.Agent{OnApply: func(request agentapi.Apply) {
+					if !request.Over {
+						time.Sleep(delay)
+					}
+				}}
+				p := &clustertest.Platform{Agents: map[string]*clustertest.Agent{"a": slow}}
+				p.Serve(t)
+				ctx, cancel := context.WithTimeout(t.Context(), test.duration)
+				defer cancel()
+				w := &Apply{Platform: p, Want: clustertest.ThreeNodes(), Step: func(string, ...any) {}}
+				if _, done, err := w.acquireLease(ctx); err == nil {
+					<-ctx.Done()
+					done()
+				}
+
+				next := agentapi.Apply{ID: "next", Host: "elsewhere"}
+				holder, err := slow.Apply(t.Context(), next)
+				if err != nil || holder.ID != next.ID {
+					t.Errorf("the next apply finds the holder %+v and the error %v", holder, err)
+				}
+			})
+		})
+	}
+}
+
 // An apply that was killed on another machine blocks others until its lease expires. An apply that loses its lease is
 // canceled.
 func TestLeaseExpiry(t *testing.T) {
@@ -115,7 +154,8 @@ func TestLeaseExpiry(t *testing.T) {
 		if took := time.Since(began); took < agentapi.ApplySilence || took > agentapi.ApplySilence+2*leasePollInterval {
 			t.Errorf("it waited for %v", took)
 		}
-		p.Agents["a"].Applying = agentapi.Applying{ID: "other", By: "somebody"}
+		a := p.Agents["a"]
+		a.Set(func(*agentapi.Status) { a.Applying = agentapi.Applying{ID: "other", By: "somebody"} })
 		<-ctx.Done()
 		if err := context.Cause(ctx); !errors.Is(err, errLeaseLost) || !strings.Contains(err.Error(), "somebody") {
 			t.Errorf("%v", err)
