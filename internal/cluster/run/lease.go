@@ -40,7 +40,8 @@ type lease struct {
 	me    agentapi.Apply
 	// names are all current and future nodes, sorted. Acquiring leases in a fixed order keeps two applies from deadlocking.
 	names []string
-	// reported is the ID of the apply that await last reported. Its leases on several agents may end at different times.
+	// reported is the ID of the apply that await last reported. Its leases on several agents may expire or be released
+	// at different times.
 	reported string
 
 	mu sync.Mutex
@@ -160,7 +161,8 @@ func (l *lease) confirm(ctx context.Context) error {
 // send sends a request to one agent, and returns the lease's holder, which is empty after a failure. It takes over the lease of
 // a process on this machine that has exited.
 //
-// It ignores the cancellation of ctx. An abandoned request could reach the agent after the release, and acquire the lease again.
+// Only its timeout abandons the request, not the cancellation of ctx. An abandoned request can reach the agent after the
+// release, and acquire the lease again.
 func (l *lease) send(ctx context.Context, name string, request agentapi.Apply) agentapi.Applying {
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), leaseRequestTimeout)
 	defer cancel()

@@ -95,16 +95,17 @@ func TestLeaseReportsEachHolderOnce(t *testing.T) {
 	}
 }
 
-// A request that is in flight when an apply ends must not acquire the lease again after its release.
+// A request that is in flight when an apply is interrupted must not acquire the lease again after its release.
 func TestLeaseStaysReleased(t *testing.T) {
 	const delay = leaseRequestTimeout / 2
 	tests := []struct {
 		name string
 		// duration is the time after which the apply is interrupted.
-		duration time.Duration
+		duration     time.Duration
+		wantAcquired bool
 	}{
-		{"during the first request", delay / 2},
-		{"during a renewal", delay + leaseRenewInterval + delay/2},
+		{"during the first request", delay / 2, false},
+		{"during a renewal", delay + leaseRenewInterval + delay/2, true},
 	}
 	for _, test := range tests {
 		t.Run(test.name, func(t *testing.T) {
@@ -119,11 +120,17 @@ func TestLeaseStaysReleased(t *testing.T) {
 				ctx, cancel := context.WithTimeout(t.Context(), test.duration)
 				defer cancel()
 				w := &Apply{Platform: p, Want: clustertest.ThreeNodes(), Step: func(string, ...any) {}}
-				if _, done, err := w.acquireLease(ctx); err == nil {
+				_, done, err := w.acquireLease(ctx)
+				acquired := err == nil
+				if acquired {
 					<-ctx.Done()
 					done()
 				}
+				if acquired != test.wantAcquired {
+					t.Fatalf("acquired = %t, want %t; the error is %v", acquired, test.wantAcquired, err)
+				}
 
+				// This request is delayed too, so an abandoned one arrives before it.
 				next := agentapi.Apply{ID: "next", Host: "elsewhere"}
 				holder, err := slow.Apply(t.Context(), next)
 				if err != nil || holder.ID != next.ID {
