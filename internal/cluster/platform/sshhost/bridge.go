@@ -68,7 +68,7 @@ func (h *Host) openBridge(ctx context.Context, c *connection, socket string, sud
 	if err != nil {
 		return nil, err
 	}
-	r := &running{cmd: cmd, conn: c, others: h.busy, redact: h.redact}
+	r := &running{cmd: cmd, conn: c, redact: h.redact}
 	session, err := r.open(ctx)
 	if err != nil {
 		return nil, cmpError(ctxError(ctx, cmd), r.failed(err))

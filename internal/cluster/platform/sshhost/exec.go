@@ -113,7 +113,7 @@ func (h *Host) run(ctx context.Context, c *connection, cmd Command, sudo bool) (
 	case <-ctx.Done():
 		return Result{}, fmt.Errorf("%s: %w", cmd.name(), ended(ctx))
 	}
-	r := &running{cmd: cmd, conn: c, others: h.busy, redact: h.redact.with(slices.Collect(maps.Values(cmd.SecretEnv)))}
+	r := &running{cmd: cmd, conn: c, redact: h.redact.with(slices.Collect(maps.Values(cmd.SecretEnv)))}
 	result, err := r.do(ctx, line, head, func() { <-h.sessions })
 	if errors.Is(err, errKilled) {
 		return result, fmt.Errorf("%s: %w", cmd.name(), ended(ctx))

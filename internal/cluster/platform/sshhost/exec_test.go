@@ -239,7 +239,7 @@ type failing struct{ err error }
 func (f failing) Read([]byte) (int, error) { return 0, f.err }
 
 // Commands beyond sshd's session limit wait for each other, even if a hardened machine allows only one. This test fails
-// without running.others.
+// without connection.hadSession.
 func TestConcurrentCommands(t *testing.T) {
 	s := startServer(t, serverOptions{Lines: []string{"MaxSessions 1"}})
 	h := newHost(t, s.config())

@@ -172,3 +172,23 @@ func TestBridge(t *testing.T) {
 		wantError(t, err, ErrSudoRefused)
 	})
 }
+
+// sshd counts the session of a closed bridge until its process has exited. The next bridge waits for that.
+func TestBridgeThatExitsSlowly(t *testing.T) {
+	self, err := os.Executable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	sudo := stubs(t, map[string]string{"id": notRoot, "sudo": `shift 2; exec "$@"`})
+	s := startServer(t, serverOptions{Path: sudo, Lines: []string{"AllowStreamLocalForwarding no", "MaxSessions 1"}})
+	cfg := s.config()
+	cfg.Bridge = func(socket string) []string {
+		return []string{"sh", "-c", `"$@"; sleep 1`, "sh", self, bridgeArgument, socket}
+	}
+	h := newHost(t, cfg)
+	socket := serveHTTP(t)
+	dial := func(ctx context.Context) (net.Conn, error) { return h.DialUnix(ctx, socket) }
+	if got := post(t, dial, false); got != posted {
+		t.Errorf("got %d bytes", len(got))
+	}
+}

@@ -123,9 +123,6 @@ func (h *Host) bound(ctx context.Context) (context.Context, context.CancelFunc) 
 	return ctx, func() { stop(); cancel(nil) }
 }
 
-// busy reports whether other sessions are open. The caller must hold a slot of h.sessions.
-func (h *Host) busy() bool { return len(h.sessions) > 1 }
-
 // repeat runs an idempotent operation, and retries it after a lost connection. The parameter times limits the number of
 // retries.
 func repeat[T any](ctx context.Context, h *Host, times int, do func(*connection) (T, error)) (T, error) {

@@ -46,6 +46,8 @@ type connection struct {
 	base   *watchedConn  // the first hop; closing it closes all hops
 	last   *watchedConn  // to the machine, through the jump hosts
 	chain  []*ssh.Client // jump hosts, then client
+	// hadSession is set once the server has granted a session.
+	hadSession atomic.Bool
 	// done is closed by the watcher when the connection has closed.
 	done chan struct{}
 	wg   sync.WaitGroup

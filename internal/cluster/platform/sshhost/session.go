@@ -24,7 +24,6 @@ type running struct {
 	cmd    Command
 	conn   *connection
 	redact *redactor
-	others func() bool // whether the host has other sessions open
 }
 
 // do runs the command until it exits or is killed. It calls release once the command's session is closed.
@@ -93,12 +92,12 @@ func (r *running) do(ctx context.Context, line, head string, release func()) (Re
 // errKilled means that the command was abandoned because its context was cancelled.
 var errKilled = errors.New("it was terminated")
 
-// sessionBound is how long a refused session is retried while other sessions are open.
+// sessionBound is how long a refused session is retried on a connection that has had a session.
 const sessionBound = 30 * time.Second
 
-// open opens a session, retrying refusals. sshd may still count a session that it has reported as closed, and its
-// MaxSessions may be below maxSessions. A refusal is final after a few attempts with no other session open, or after
-// sessionBound.
+// open opens a session, retrying refusals. sshd counts a closed session until its process has exited, and its
+// MaxSessions may be below maxSessions. A refusal is final after sessionBound, or after a few attempts if the server has
+// granted no session on this connection.
 func (r *running) open(ctx context.Context) (*ssh.Session, error) {
 	began, pause := time.Now(), 10*time.Millisecond
 	for try := 1; ; try++ {
@@ -106,8 +105,8 @@ func (r *running) open(ctx context.Context) (*ssh.Session, error) {
 		if err == nil || !errors.As(err, new(*ssh.OpenChannelError)) {
 			return s, err
 		}
-		alone := r.others == nil || !r.others()
-		if alone && try >= 6 || time.Since(began) > sessionBound {
+		neverGranted := !r.conn.hadSession.Load()
+		if neverGranted && try >= 6 || time.Since(began) > sessionBound {
 			return nil, err
 		}
 		if !retry.Sleep(ctx, pause) {
@@ -127,6 +126,9 @@ func (r *running) ask(ctx context.Context) (*ssh.Session, error) {
 	done := make(chan opened, 1)
 	go func() { // exits on the response or when the connection closes, except in the race described at connection.while
 		s, err := r.conn.client.NewSession()
+		if err == nil {
+			r.conn.hadSession.Store(true)
+		}
 		done <- opened{s, err}
 		if ctx.Err() != nil && s != nil {
 			_ = s.Close() // the caller has stopped waiting
