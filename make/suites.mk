@@ -29,12 +29,13 @@ SAMPLE  := $(or $(HOLDFAST_SAMPLE),$(shell date -u +%Y%m%d))
 TOOL                 := scripts/tool.sh $(BIN)/tools
 FIND_CONSUL          := $(TOOL) consul 1.7.3
 FIND_CONSUL_PROVIDER := $(TOOL) terraform-provider-consul 2.23.0
-FIND_GCLOUD          := $(TOOL) gcloud 588.0.0 google-cloud-sdk
 FIND_GOOGLE_PROVIDER := $(TOOL) terraform-provider-google 7.33.0
 FIND_NOMAD           := $(TOOL) nomad 1.11.3
 FIND_PACKER          := $(TOOL) packer 1.15.1
 FIND_PROMETHEUS      := $(TOOL) prometheus 2.34.0
 FIND_VAULT           := $(TOOL) vault 1.21.4
+# Older versions, such as 528, cannot open a tunnel to the emulator's relay, because it has no TLS.
+FIND_GCLOUD          := $(TOOL) -pinned gcloud 588.0.0 google-cloud-sdk
 # $(call on_path,FIND_X ...) is a shell command that appends the directories of these programs to PATH.
 on_path = $(foreach find,$(1),program=$$($($(find))); PATH="$$PATH:$${program%/*}";)
 
@@ -310,7 +311,7 @@ ifneq ($(SHORT),)
 	@$(ACC) -short -p 1 ./test/gcefake/containers ./test/gce | $(REPORT)
 else
 	@scripts/deps.sh balancer
-	@$(call on_path,FIND_PACKER) gcloud=$$($(FIND_GCLOUD)); HOLDFAST_TEST_GCLOUD=$$gcloud TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) GO="$(GO)" \
+	@$(call on_path,FIND_PACKER) gcloud=$${HOLDFAST_TEST_GCLOUD:-$$($(FIND_GCLOUD))}; HOLDFAST_TEST_GCLOUD=$$gcloud TF_ACC=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) GO="$(GO)" \
 	  scripts/separately.sh $(CPUS) 50m ./test/gce '$(or $(GCE_TESTS),.)' $(REPORT)
 endif
 

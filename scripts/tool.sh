@@ -1,10 +1,17 @@
 #!/usr/bin/env bash
 # Prints the path of a tool: the one on PATH, or else the pinned version, which micromamba
 # installs into the directory once. PACKAGE is conda-forge's name for it, if that differs.
-# usage: tool.sh DIRECTORY NAME VERSION [PACKAGE]
+# With -pinned, it ignores PATH.
+# usage: tool.sh DIRECTORY [-pinned] NAME VERSION [PACKAGE]
 set -eu
-name=$2 version=$3 package=${4:-$2}
-prefix=$1/$name-$version
+directory=$1 pinned=
+shift
+if [ "$1" = -pinned ]; then
+  pinned=1
+  shift
+fi
+name=$1 version=$2 package=${3:-$1}
+prefix=$directory/$name-$version
 
 # installed prints the path of the tool in the prefix. A Terraform provider is not in bin.
 installed() {
@@ -14,9 +21,13 @@ installed() {
   return 1
 }
 
-if command -v "$name"; then exit; fi
+if [ -z "$pinned" ] && command -v "$name"; then exit; fi
 if ! installed >/dev/null; then
   if ! command -v micromamba >/dev/null; then
+    if [ -n "$pinned" ]; then
+      echo "The tests need $name $version, which micromamba installs from conda-forge. Install micromamba, and run this again." >&2
+      exit 1
+    fi
     echo "$name is not on PATH, and neither is micromamba, which would install it from conda-forge." >&2
     echo "Install $name (the tests use version $version) or micromamba, and run this again." >&2
     exit 1
