@@ -70,6 +70,9 @@ func (h *Host) openBridge(ctx context.Context, c *connection, socket string, sud
 	}
 	r := &running{cmd: cmd, conn: c, redact: h.redact}
 	session, err := r.open(ctx)
+	if isRefusal(err) {
+		return nil, r.failed(err)
+	}
 	if err != nil {
 		return nil, cmpError(ctxError(ctx, cmd), r.failed(err))
 	}

@@ -12,6 +12,9 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
 // serveHTTP serves HTTP on a Unix socket, like an agent.
@@ -173,8 +176,9 @@ func TestBridge(t *testing.T) {
 	})
 }
 
-// sshd counts the session of a closed bridge until its process has exited. The next bridge waits for that.
-func TestBridgeThatExitsSlowly(t *testing.T) {
+// hostWithOneSession returns a host that allows one session, and whose bridge exits a second after it was closed.
+func hostWithOneSession(t *testing.T) (*Host, *server) {
+	t.Helper()
 	self, err := os.Executable()
 	if err != nil {
 		t.Fatal(err)
@@ -185,10 +189,55 @@ func TestBridgeThatExitsSlowly(t *testing.T) {
 	cfg.Bridge = func(socket string) []string {
 		return []string{"sh", "-c", `"$@"; sleep 1`, "sh", self, bridgeArgument, socket}
 	}
-	h := newHost(t, cfg)
+	return newHost(t, cfg), s
+}
+
+// sshd counts the session of a closed bridge until its process has exited. Later bridges and commands wait for that.
+func TestBridgeThatExitsSlowly(t *testing.T) {
+	h, _ := hostWithOneSession(t)
 	socket := serveHTTP(t)
 	dial := func(ctx context.Context) (net.Conn, error) { return h.DialUnix(ctx, socket) }
 	if got := post(t, dial, false); got != posted {
 		t.Errorf("got %d bytes", len(got))
+	}
+	output(t, h, "true")
+}
+
+// A caller that stops waiting for a session learns that the server has refused it.
+func TestCanceledWaitForASession(t *testing.T) {
+	for name, needSession := range map[string]func(ctx context.Context, h *Host, socket string) error{
+		"command": func(ctx context.Context, h *Host, _ string) error {
+			_, err := h.Run(ctx, Command{Args: []string{"true"}})
+			return err
+		},
+		"bridge": func(ctx context.Context, h *Host, socket string) error {
+			_, err := h.DialUnix(ctx, socket)
+			return err
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			h, s := hostWithOneSession(t)
+			socket := serveHTTP(t)
+			occupant, err := h.DialUnix(within(t), socket)
+			if err != nil {
+				t.Fatal(err)
+			}
+			refusals := func() int { return strings.Count(s.Log(), "no more sessions") }
+			before := refusals()
+
+			ctx, cancel := context.WithCancel(t.Context())
+			defer cancel()
+			result := make(chan error, 1)
+			go func() { result <- needSession(ctx, h, socket) }()
+			// The second attempt shows that the first refusal has arrived.
+			wait.Within(t, time.Minute, "sshd refuses twice", func() bool { return refusals() >= before+2 })
+			cancel()
+			err = <-result
+			wantError(t, err, ErrRefused, "MaxSessions")
+			wantError(t, err, context.Canceled)
+
+			_ = occupant.Close()
+			output(t, h, "true") // waits until the bridge has exited
+		})
 	}
 }

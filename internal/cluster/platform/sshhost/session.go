@@ -97,24 +97,29 @@ const sessionBound = 30 * time.Second
 
 // open opens a session, retrying refusals. sshd counts a closed session until its process has exited, and its
 // MaxSessions may be below maxSessions. A refusal is final after sessionBound, or after a few attempts if the server has
-// granted no session on this connection.
+// granted no session on this connection. If ctx is done first, the error still includes the refusal.
 func (r *running) open(ctx context.Context) (*ssh.Session, error) {
 	began, pause := time.Now(), 10*time.Millisecond
-	for try := 1; ; try++ {
-		s, err := r.ask(ctx)
-		if err == nil || !errors.As(err, new(*ssh.OpenChannelError)) {
-			return s, err
-		}
+	s, err := r.ask(ctx)
+	for try := 1; isRefusal(err); try++ {
 		neverGranted := !r.conn.hadSession.Load()
 		if neverGranted && try >= 6 || time.Since(began) > sessionBound {
-			return nil, err
+			break
 		}
-		if !retry.Sleep(ctx, pause) {
-			return nil, errKilled
+		refusal := err
+		if retry.Sleep(ctx, pause) {
+			s, err = r.ask(ctx)
+		}
+		if err != nil && ctx.Err() != nil {
+			return nil, fmt.Errorf("%w: %w", refusal, ended(ctx))
 		}
 		pause = min(2*pause, time.Second)
 	}
+	return s, err
 }
+
+// isRefusal reports whether the server has refused to open a session.
+func isRefusal(err error) bool { return errors.As(err, new(*ssh.OpenChannelError)) }
 
 // ask makes one attempt to open a session.
 func (r *running) ask(ctx context.Context) (*ssh.Session, error) {
@@ -221,7 +226,7 @@ func (g *stdinGuard) shut() error {
 
 // failed classifies an error from the transport or the server.
 func (r *running) failed(err error) error {
-	if channel := (*ssh.OpenChannelError)(nil); errors.As(err, &channel) {
+	if isRefusal(err) {
 		return &problem.Cause{What: "the SSH server allows no more sessions for this login", Err: fmt.Errorf("%s: %w: %w", r.cmd.name(), ErrRefused, err),
 			Next: "Set MaxSessions in its sshd_config to 10, the default, and reload it (systemctl reload ssh, or sshd)."}
 	}

@@ -83,6 +83,7 @@ type Server struct {
 	Key      Key // the authorized client key
 	HostKeys []Key
 	Accepted atomic.Int32 // connections so far
+	logFile  string
 	listener net.Listener
 	wg       sync.WaitGroup
 	mu       struct {
@@ -159,6 +160,7 @@ func Start(t *testing.T, o Options) *Server {
 	if err != nil {
 		t.Fatal(err)
 	}
+	s.logFile = log.Name()
 	command := append(append([]string(nil), o.Enter...), program, "-i", "-e", "-f", file)
 	s.wg.Go(func() { s.serve(t, command, log) })
 	t.Cleanup(func() {
@@ -172,11 +174,16 @@ func Start(t *testing.T, o Options) *Server {
 		s.wg.Wait()
 		_ = log.Close()
 		if t.Failed() {
-			b, _ := os.ReadFile(log.Name())
-			t.Logf("sshd log:\n%s", b)
+			t.Logf("sshd log:\n%s", s.Log())
 		}
 	})
 	return s
+}
+
+// Log returns what sshd has logged so far, or nothing if its log cannot be read.
+func (s *Server) Log() string {
+	text, _ := os.ReadFile(s.logFile)
+	return string(text)
 }
 
 func (s *Server) serve(t *testing.T, command []string, log *os.File) {
