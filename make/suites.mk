@@ -34,7 +34,7 @@ FIND_NOMAD           := $(TOOL) nomad 1.11.3
 FIND_PACKER          := $(TOOL) packer 1.15.1
 FIND_PROMETHEUS      := $(TOOL) prometheus 2.34.0
 FIND_VAULT           := $(TOOL) vault 1.21.4
-# Older versions, such as 528, cannot open a tunnel to the emulator's relay, because it has no TLS.
+# This one ignores PATH, because gcloud 528 crashes on the emulator's relay, which has no TLS.
 FIND_GCLOUD          := $(TOOL) -pinned gcloud 588.0.0 google-cloud-sdk
 # $(call on_path,FIND_X ...) is a shell command that appends the directories of these programs to PATH.
 on_path = $(foreach find,$(1),program=$$($($(find))); PATH="$$PATH:$${program%/*}";)

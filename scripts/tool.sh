@@ -25,7 +25,7 @@ if [ -z "$pinned" ] && command -v "$name"; then exit; fi
 if ! installed >/dev/null; then
   if ! command -v micromamba >/dev/null; then
     if [ -n "$pinned" ]; then
-      echo "The tests need $name $version, which micromamba installs from conda-forge. Install micromamba, and run this again." >&2
+      echo "The tests need $name $version, which micromamba installs from conda-forge. Install micromamba, or see contributing/testing.md to use another $name." >&2
       exit 1
     fi
     echo "$name is not on PATH, and neither is micromamba, which would install it from conda-forge." >&2

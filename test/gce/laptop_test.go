@@ -90,6 +90,9 @@ func realGcloud(t *testing.T, endpoint string) []string {
 		t.Logf("%s is not set, so the emulator's gcloud opens the tunnels", gcloudVariable)
 		return nil
 	}
+	if !filepath.IsAbs(os.Getenv(gcloudVariable)) {
+		t.Fatalf("%s must be an absolute path", gcloudVariable)
+	}
 	bin := t.TempDir()
 	const wrapper = "#!/bin/sh\nexec \"$GCLOUD\" \"$@\" --iap-tunnel-url-override=\"$RELAY\"\n"
 	must(t, os.WriteFile(filepath.Join(bin, "gcloud"), []byte(wrapper), 0o700))
