@@ -122,35 +122,50 @@ func flushTimes() []time.Duration {
 	return ifShort([]time.Duration{250 * ms, 1000 * ms}, []time.Duration{50 * ms, 120 * ms, 250 * ms, 400 * ms, 1000 * ms})
 }
 
+// writesOnSlowDisks returns how many writes succeed in 25 seconds once all disks need flush for a sync.
+func writesOnSlowDisks(t *testing.T, flush time.Duration, side bool) (writes int) {
+	t.Helper()
+	virtual.Test(t, func(t *testing.T) {
+		c := newLAN(t, Options{Side: side})
+		tr := c.startTraffic(c.Names()...)
+		time.Sleep(200 * time.Millisecond)
+		start := time.Now()
+		c.keepsLeader(func() {
+			c.SlowDisks(flush)
+			time.Sleep(25 * time.Second)
+		})
+		var failed int
+		writes, failed = tr.after(start)
+		if failed > 0 {
+			t.Errorf("%d writes failed (side disks: %v)", failed, side)
+		}
+		// Each write waits for the entry that is in flight, and then for its own entry.
+		if possible := 6 * int(25*time.Second/(2*(flush+virtualSyncTime+2*hop))); writes < possible*8/10 {
+			t.Errorf("%d of %d possible writes (side disks: %v)", writes, possible, side)
+		}
+		c.SlowDisks(0)
+	})
+	return writes
+}
+
+// The order of goroutines decides which writes share an entry, so equal runs can differ by more than a tenth. The test
+// therefore compares medians.
 func TestFailoverIsNoWorseOnSlowDisks(t *testing.T) {
 	t.Parallel()
 	for _, flush := range flushTimes() {
 		t.Run(flush.String(), func(t *testing.T) {
 			t.Parallel()
-			writes := map[bool]int{}
-			for _, side := range []bool{false, true} {
-				virtual.Test(t, func(t *testing.T) {
-					c := newLAN(t, Options{Side: side})
-					tr := c.startTraffic(c.Names()...)
-					time.Sleep(200 * time.Millisecond)
-					start := time.Now()
-					c.keepsLeader(func() {
-						c.SlowDisks(flush)
-						time.Sleep(25 * time.Second)
-					})
-					var failed int
-					if writes[side], failed = tr.after(start); failed > 0 {
-						t.Errorf("%d writes failed (side disks: %v)", failed, side)
-					}
-					// Each write waits for the entry that is in flight, and then for its own entry.
-					if possible := 6 * int(25*time.Second/(2*(flush+virtualSyncTime+2*hop))); writes[side] < possible*8/10 {
-						t.Errorf("%d of %d possible writes (side disks: %v)", writes[side], possible, side)
-					}
-					c.SlowDisks(0)
-				})
+			median := func(side bool) int {
+				runs := make([]int, 3)
+				for i := range runs {
+					runs[i] = writesOnSlowDisks(t, flush, side)
+				}
+				slices.Sort(runs)
+				return runs[len(runs)/2]
 			}
-			t.Logf("%d writes with side disks, %d without", writes[true], writes[false])
-			if writes[true] < writes[false]*9/10 {
+			without, with := median(false), median(true)
+			t.Logf("%d writes with side disks, %d without", with, without)
+			if with < without*9/10 {
 				t.Error("side disks cost more than a tenth of the writes")
 			}
 		})
