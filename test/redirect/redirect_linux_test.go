@@ -56,12 +56,23 @@ func TestNoRequestFails(t *testing.T) {
 		})
 	}
 	var acknowledged atomic.Int64
-	var servedBy [4]atomic.Value
-	for i, query := range [len(servedBy)]string{"", "?wait=5ms", "?wait=150ms", "?wait=400ms"} {
+	writers := [...]struct {
+		query string
+		pause time.Duration
+	}{
+		// A response in the clock tick of its request looks like a request in flight, so this writer must pause for over a second.
+		{"", 1500 * time.Millisecond},
+		// The longest tick of Linux is 10 ms.
+		{"?wait=15ms", 250 * time.Millisecond},
+		{"?wait=150ms", 250 * time.Millisecond},
+		{"?wait=400ms", 250 * time.Millisecond},
+	}
+	var servedBy [len(writers)]atomic.Value
+	for i, writer := range writers {
 		clients.Go(func() {
 			c := newClient(nil)
-			for ok := true; ok; ok = retry.Sleep(ctx, 250*time.Millisecond) {
-				name, err := send(context.WithoutCancel(ctx), c, http.MethodPut, agentURL+query)
+			for ok := true; ok; ok = retry.Sleep(ctx, writer.pause) {
+				name, err := send(context.WithoutCancel(ctx), c, http.MethodPut, agentURL+writer.query)
 				if err != nil {
 					t.Errorf("a write failed: %v", err)
 				}
