@@ -145,10 +145,16 @@ func (d *Disk) before(call iohook.Call) error {
 	if call.Op != iohook.Read {
 		return d.accept(call)
 	}
-	if d.badSectors.Load() {
+	if d.badSectors.Load() && d.attached() {
 		return baddisk.CheckReadCall(call)
 	}
 	return nil
+}
+
+func (d *Disk) attached() bool {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	return d.mu.detached == nil
 }
 
 func ofSnapshot(call iohook.Call) bool { return strings.Contains(call.Path+"/", "/snapshots/") }

@@ -128,6 +128,31 @@ func TestFailedSyncLosesItsDataUnlessItIsWrittenAgain(t *testing.T) {
 	}
 }
 
+func TestBadSectorSparesOnlyADeadProcess(t *testing.T) {
+	d := newDisk(t)
+	d.CheckSectors()
+	path, content := d.dir+"/a", bytes.Repeat([]byte("a"), 100)
+	must(t, vfs.WriteFileAtomic(vfs.OS{}, path, content))
+	harm := baddisk.DrawHarm(rand.New(rand.NewPCG(1, 1)), baddisk.ReadError, content)
+	must(t, harm.ApplyTo(path))
+	expectRead := func(reader string, want error) {
+		t.Helper()
+		f, err := vfs.OS{}.OpenReadWrite(path)
+		must(t, err)
+		_, err = f.ReadAt(make([]byte, len(content)), 0)
+		if !errors.Is(err, want) {
+			t.Errorf("%s got %v, want %v", reader, err, want)
+		}
+		must(t, f.Close())
+	}
+
+	expectRead("the running process", syscall.EIO)
+	Set{d}.Detach(nil, func() {})
+	expectRead("the dead process", nil)
+	must(t, d.Attach())
+	expectRead("the next process", syscall.EIO)
+}
+
 func TestFilesFillTheDisk(t *testing.T) {
 	d := newDisk(t)
 	d.Resize(1000)
