@@ -161,7 +161,7 @@ func sameResponses(t *testing.T, file, comment string, client *http.Client, base
 	t.Helper()
 	now := map[string]bool{}
 	for _, r := range requests {
-		for _, line := range completeAnswer(t, client, base, r) {
+		for _, line := range answer(t, client, base, r) {
 			if !isNondeterministic(r, line) {
 				now[r.method+" "+r.path+": "+line] = true
 			}
@@ -183,22 +183,6 @@ func isNondeterministic(r request, line string) bool {
 		return true
 	}
 	return strings.Contains(line, " .engine.last_exit ") || strings.Contains(line, " .CPU") || r.path == "/v1/devices" && strings.Contains(line, "[]")
-}
-
-// completeAnswer is like answer, but repeats the request up to twice while an agent's status has an engine's process without its
-// details. The agent waits less than a second for those, which a busy machine can exceed.
-func completeAnswer(t *testing.T, client *http.Client, base string, r request) (lines []string) {
-	t.Helper()
-	for range 3 {
-		lines = answer(t, client, base, r)
-		hasProcess := slices.Contains(lines, "field .engine.pid number")
-		hasDetails := slices.Contains(lines, "field .engine.version string")
-		if !hasProcess || hasDetails {
-			break
-		}
-		t.Logf("%s %s: the agent had no response from its engine", r.method, r.path)
-	}
-	return lines
 }
 
 // answer sends a request and returns one line each for the response's status, headers and JSON fields.
