@@ -65,7 +65,7 @@ testsweeps-short: $(BIN)/testreport
 testsweeps: testsearches testclusters ## the same as make testsearches testclusters
 # Without the soft limit, the searches of the failover log take 15 GiB.
 testsearches: $(BIN)/testreport ## the long form of the engine's unit tests, and the exhaustive searches of the failover log, of faults on Compute Engine and of the provider's values
-	@$(LAZY_GC) GOMEMLIMIT=6GiB $(UNIT) -timeout 90m $(SEARCHES) | $(REPORT)
+	@$(LAZY_GC) GOMEMLIMIT=6GiB $(UNIT) -timeout 50m $(SEARCHES) | $(REPORT)
 testclusters: $(BIN)/testreport ## the long form of the cluster tests, with a stall of all data disks for one hour of virtual time
 	@$(LAZY_GC) $(UNIT) -timeout 40m -skip '$(call suite,monitoring,./test/cluster)' ./test/cluster -stall 1h | $(REPORT)
 testsim: $(BIN)/testreport ## every schedule of the simulator (HOLDFAST_SWEEP=sample: those of tonight)
