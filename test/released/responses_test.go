@@ -156,21 +156,33 @@ func TestAgentResponses(t *testing.T) {
 }
 
 // sameResponses sends the requests in order, and checks that every status, header and field recorded in file is still
-// present.
+// present. It logs the JSON responses to a request that fails the check, because they often state the cause.
 func sameResponses(t *testing.T, file, comment string, client *http.Client, base string, requests []request) {
 	t.Helper()
 	now := map[string]bool{}
+	bodies := map[string][]string{}
 	for _, r := range requests {
-		for _, line := range answer(t, client, base, r) {
+		route := r.method + " " + r.path
+		lines, body := answer(t, client, base, r)
+		if json.Valid(body) {
+			bodies[route] = append(bodies[route], string(body))
+		}
+		for _, line := range lines {
 			if !isNondeterministic(r, line) {
-				now[r.method+" "+r.path+": "+line] = true
+				now[route+": "+line] = true
 			}
 		}
 	}
 	for _, line := range recorded(t, file, comment, func() []string { return slices.Sorted(maps.Keys(now)) }) {
-		if !now[line] {
-			t.Errorf("missing from the responses, but returned by the release: %s", line)
+		if now[line] {
+			continue
 		}
+		t.Errorf("missing from the responses, but returned by the release: %s", line)
+		route, _, _ := strings.Cut(line, ": ")
+		for _, body := range bodies[route] {
+			t.Logf("%s returned: %s", route, body)
+		}
+		delete(bodies, route) // log each response only once
 	}
 }
 
@@ -185,8 +197,8 @@ func isNondeterministic(r request, line string) bool {
 	return strings.Contains(line, " .engine.last_exit ") || strings.Contains(line, " .CPU") || r.path == "/v1/devices" && strings.Contains(line, "[]")
 }
 
-// answer sends a request and returns one line each for the response's status, headers and JSON fields.
-func answer(t *testing.T, client *http.Client, base string, r request) (lines []string) {
+// answer sends a request. It returns the response's body, and one line each for its status, headers and JSON fields.
+func answer(t *testing.T, client *http.Client, base string, r request) (lines []string, body []byte) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), r.method, base+r.path, strings.NewReader(r.body))
 	if err != nil {
@@ -197,7 +209,7 @@ func answer(t *testing.T, client *http.Client, base string, r request) (lines []
 		t.Fatal(err)
 	}
 	defer res.Body.Close()
-	body, err := io.ReadAll(res.Body)
+	body, err = io.ReadAll(res.Body)
 	if err != nil {
 		t.Fatalf("%s %s: %v", r.method, r.path, err)
 	}
@@ -213,7 +225,7 @@ func answer(t *testing.T, client *http.Client, base string, r request) (lines []
 			t.Errorf("%s %s: %v", r.method, r.path, err)
 		}
 	}
-	return append(lines, fields("", v)...)
+	return append(lines, fields("", v)...), body
 }
 
 // fields returns the path and type of every field in a JSON value. All elements of a list share one path.
