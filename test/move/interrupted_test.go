@@ -44,7 +44,7 @@ var (
 // A fault happens while holdfast migrate is stopped at a moment. The function that it returns is called once that has exited.
 type fault func(migrate *harness.Process) (repair func())
 
-// A trial is the fleet of TestInterrupted.
+// A trial is a fleet whose move is interrupted.
 type trial struct {
 	*guide
 	writers   writers
@@ -54,13 +54,9 @@ type trial struct {
 	runs   int
 }
 
-// TestInterrupted causes faults in every phase. Each time, one cluster at most accepts writes, no acknowledged write is lost, no
-// lock has two holders, and the printed next step completes or reverts the move. Each trip begins and ends in the phase preparing.
-// They share a fleet, so the first one that cannot continue ends the test.
-//
-// Each check fails without its mechanism: if Holdfast accepts writes while returning, if the way back omits its copy, and if it
-// creates no stand-in sessions.
-func TestInterrupted(t *testing.T) {
+// newTrial returns a fleet under writes, in the phase preparing.
+func newTrial(t *testing.T) *trial {
+	t.Helper()
 	require(t)
 	f := newFleet(t, 3)
 	f.startAgents()
@@ -75,7 +71,17 @@ func TestInterrupted(t *testing.T) {
 	r.prepareMachines()
 	r.exclusion = f.startExclusion()
 	r.verify(f.consuls)
+	return r
+}
 
+// TestInterrupted causes faults in every phase. Each time, one cluster at most accepts writes, no acknowledged write is lost, no
+// lock has two holders, and the printed next step completes or reverts the move. Each trip begins and ends in the phase preparing.
+// They share a fleet, so the first one that cannot continue ends the test.
+//
+// Each check fails without its mechanism: if Holdfast accepts writes while returning, if the way back omits its copy, and if it
+// creates no stand-in sessions.
+func TestInterrupted(t *testing.T) {
+	r := newTrial(t)
 	for _, trip := range []struct {
 		name string
 		run  func()
@@ -94,7 +100,7 @@ func TestInterrupted(t *testing.T) {
 		if regexp.MustCompile(*only).MatchString(trip.name) {
 			t.Logf("%s === %s", now(), trip.name)
 			trip.run()
-			f.journal.tolerate(trip.name)
+			r.journal.tolerate(trip.name)
 		}
 	}
 	for _, l := range r.leases {

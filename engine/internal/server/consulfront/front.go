@@ -65,6 +65,8 @@ type Front struct {
 		quiet       chan struct{}
 		// edition grows with each one that the agent may have applied. It starts at 1.
 		edition uint64
+		// forwarded counts the writes of the cluster's data that the agent has not answered yet.
+		forwarded int
 
 		// following means that the move is known to be current. poll ends the request that waits for the next one.
 		following bool
@@ -191,6 +193,10 @@ func (f *Front) take(k kind) (r route, done func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	r = f.mu.routes[k]
+	if k.changesData() && r.to == toAgent {
+		f.mu.forwarded++
+		return r, f.endForwarded
+	}
 	if !k.changesServices() || r.to == held {
 		return r, func() {}
 	}
@@ -199,6 +205,12 @@ func (f *Front) take(k kind) (r route, done func()) {
 	}
 	f.mu.agentWrites++
 	return r, func() { f.endAgentWrite(r.to) }
+}
+
+func (f *Front) endForwarded() {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.mu.forwarded--
 }
 
 func (f *Front) endAgentWrite(to destination) {

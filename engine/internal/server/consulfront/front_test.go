@@ -150,6 +150,49 @@ func TestWriteWithUnknownOutcomeIsNotRepeated(t *testing.T) {
 	}
 }
 
+// The way back lifts the fence once every node reports the switch, and Consul would then apply a write that it still retries.
+func TestSwitchIsNotReportedWhileConsulHasAWrite(t *testing.T) {
+	for _, c := range []struct {
+		method, path string
+		want         migrateproto.Cluster
+	}{
+		{"PUT", key, ""},
+		{"DELETE", key, ""},
+		{"PUT", renewPath + "s", ""},
+		{"GET", key, holdfast},
+	} {
+		t.Run(c.method+" "+c.path, func(t *testing.T) {
+			onMachine(t, func(m *machine) {
+				const retryTime = 14 * time.Second
+				expectReport := func(want migrateproto.Cluster) {
+					m.t.Helper()
+					reports := m.now().reports
+					if got := reports[len(reports)-1][migrateproto.MetaServedBy]; got != string(want) {
+						m.t.Errorf("the node reports that it is served by %q, want %q", got, want)
+					}
+				}
+				m.set(func(w *world) {
+					w.onAgent = func(w http.ResponseWriter, _ *http.Request) {
+						time.Sleep(retryTime)
+						http.Error(w, fenceText, http.StatusServiceUnavailable)
+					}
+				})
+				request := m.call(c.method, c.path, "")
+				pass(roundInterval)
+				expectReport(consul)
+
+				m.step(switched)
+				pass(retryTime / 2)
+				expectReport(c.want)
+
+				pass(retryTime)
+				m.is(request, "200 node")
+				expectReport(holdfast)
+			})
+		})
+	}
+}
+
 func TestHandoverWaitsForRegistrations(t *testing.T) {
 	onMachine(t, func(m *machine) {
 		registration := m.call("PUT", register+"?wait=500ms", "1")

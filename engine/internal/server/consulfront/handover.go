@@ -235,6 +235,9 @@ func (k *keeper) report() {
 	f := k.front
 	f.mu.Lock()
 	s, saveErr := f.mu.situation, f.mu.saveErr
+	// Consul retries a write that its fence has refused, for seconds. If the way back lifted the fence meanwhile, Consul would
+	// acknowledge the write, and the copy would undo it. The way back waits until every node reports that Holdfast serves it.
+	writesRemain := s.serving() == migrateproto.Holdfast && f.mu.forwarded > 0
 	f.mu.Unlock()
 	meta := map[string]string{}
 	problem := ""
@@ -244,7 +247,7 @@ func (k *keeper) report() {
 	if problem != "" {
 		meta[migrateproto.MetaProblem] = strings.ToValidUTF8(problem[:min(len(problem), maxProblemBytes)], "")
 	}
-	if !s.over() && (k.adopted || s.owner == migrateproto.Holdfast) {
+	if !s.over() && !writesRemain && (k.adopted || s.owner == migrateproto.Holdfast) {
 		meta[migrateproto.MetaServedBy] = string(s.owner)
 	}
 	if maps.Equal(meta, k.reported) {

@@ -28,6 +28,8 @@ const (
 
 func (k kind) isRead() bool { return k == read || k == agentRead }
 
+func (k kind) changesData() bool { return k == write || k == renewal }
+
 func (k kind) changesServices() bool { return k == agentWrite || k == heartbeat }
 
 // A destination is where a request goes.

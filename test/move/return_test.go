@@ -1,0 +1,38 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+//go:build linux
+
+package move
+
+import (
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
+)
+
+// TestImmediateReturn goes back while Consul's agents still retry writes that the fence has refused. None of them may be
+// acknowledged and then lost. It fails if a node reports the switch before its agent has answered them.
+func TestImmediateReturn(t *testing.T) {
+	// An agent stops retrying when it reaches the leader. Concurrent writes reorder its servers, so that some need many attempts.
+	const writersPerClient = 20
+	r := newTrial(t)
+	for _, m := range r.clients {
+		for i := range writersPerClient {
+			r.writers = append(r.writers, r.startWriter(fmt.Sprintf("%s-%d", m.name, i), m.local(appToken)))
+		}
+	}
+	r.placeFence()
+	r.interrupt(r.switchCommand(), afterFence, r.outlastHold)
+	r.removeFence()
+	r.take(r.backCommand())
+	r.verify(r.consuls)
+}
+
+// outlastHold stalls migrate until the nodes send the writes that they have held to Consul.
+func (r *trial) outlastHold(*harness.Process) func() {
+	time.Sleep(r.move().Hold)
+	return func() {}
+}
