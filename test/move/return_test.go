@@ -14,7 +14,7 @@ import (
 )
 
 // TestImmediateReturn goes back while Consul's agents still retry writes that the fence has refused. None of them may be
-// acknowledged and then lost. It fails if a node reports the switch before its agent has answered them.
+// acknowledged and then lost. The agents' backoff is random, so it takes many writers to show a node that reports the switch early.
 func TestImmediateReturn(t *testing.T) {
 	// An agent stops retrying when it reaches the leader. Concurrent writes reorder its servers, so that some need many attempts.
 	const writersPerClient = 20

@@ -122,7 +122,7 @@ func unfitToReturn(agent, node *migrateproto.Agent) Machine {
 	case node == nil:
 		return Machine{Reason: "no client node with its name is alive"}
 	case node.ServedBy != migrateproto.Holdfast:
-		return Machine{Reason: "its client node has not reported that it has switched and that Consul has answered its earlier writes: check consul_agent and the node's log", lagging: true}
+		return Machine{Reason: "its client node has not reported the switch, or still waits for Consul to answer a write: if this lasts, check consul_agent and the node's log", lagging: true}
 	}
 	return Machine{}
 }

@@ -22,7 +22,8 @@ const (
 	// patience is how long a step is repeated after transient errors. It exceeds an election and the longest lock delay.
 	patience   = 70 * time.Second
 	retryDelay = 250 * time.Millisecond
-	// fleetPatience is how long a switch waits for machines that lag. A node retries a refused service every 10 s.
+	// fleetPatience is how long a switch waits for machines that lag. A node retries a refused service every 10 s, and by
+	// default an agent retries a fenced write for up to 21 s.
 	fleetPatience = 30 * time.Second
 	fleetPoll     = time.Second
 	// reportPatience is how long the status after a switch waits for the machines to report it.

@@ -124,8 +124,8 @@ type Step struct {
 // A client node in front of an agent reports to holdfast migrate in these keys of its node's metadata.
 const (
 	// MetaServedBy is Consul or Holdfast: the one that owns the machine's services and receives its writes. A node omits the key
-	// until it has adopted the agent's state once, after a switch until the agent has answered all forwarded writes, and after the
-	// move is finalized.
+	// until it has adopted the agent's state once, after a switch while a client waits for the agent to answer a write, and after
+	// the move is finalized.
 	MetaServedBy = "holdfast-move-served-by"
 	// MetaProblem says why the machine is not ready for the switch, in at most 512 bytes. It is absent if the machine is ready.
 	MetaProblem = "holdfast-move-problem"

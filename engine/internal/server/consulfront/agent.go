@@ -35,7 +35,7 @@ const loopHeader = "Holdfast-Front"
 const (
 	// connectTimeout limits a connection attempt and a TLS handshake.
 	connectTimeout = 5 * time.Second
-	// probeTimeout exceeds the time for which an agent retries a refused request at other servers.
+	// probeTimeout exceeds the usual time for which an agent retries a refused request at other servers. A longer probe is repeated.
 	probeTimeout = 15 * time.Second
 	// maxIdleConns stays well below the connections that an agent allows one address, 200 by default.
 	maxIdleConns = 32

@@ -65,7 +65,8 @@ type Front struct {
 		quiet       chan struct{}
 		// edition grows with each one that the agent may have applied. It starts at 1.
 		edition uint64
-		// forwarded counts the writes of the cluster's data that the agent has not answered yet.
+		// forwarded counts the writes of the cluster's data whose clients wait for the agent's answer. One whose client has left
+		// cannot be acknowledged any more, and may be applied at any time, as without a move.
 		forwarded int
 
 		// following means that the move is known to be current. poll ends the request that waits for the next one.
