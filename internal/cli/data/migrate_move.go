@@ -30,7 +30,7 @@ func (f *moveFlags) define(flags *flag.FlagSet) {
 	flags.BoolVar(&f.switchOver, "switch", false, "switch the prepared fleet to Holdfast or, with -reverse, back to Consul")
 	flags.BoolVar(&f.finalize, "finalize", false, "end a move that has switched; there is no way back afterwards")
 	flags.BoolVar(&f.status, "status", false, "print the phase of the move, the machines that remain, the expected pause and the next command")
-	flags.StringVar(&f.leaveBehind, "leave-behind", "", "switch although these comma-separated `nodes` are not ready; their services disappear, and their writes fail")
+	flags.StringVar(&f.leaveBehind, "leave-behind", "", "switch although these comma-separated `nodes` are not ready; their services disappear, and their writes fail or are lost")
 }
 
 // steps counts the selected steps.
