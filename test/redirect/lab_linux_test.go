@@ -15,6 +15,7 @@ import (
 	"os/exec"
 	"runtime"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -110,8 +111,12 @@ func serve(t *testing.T, name, address string) *server {
 		}
 		_, _ = io.WriteString(w, name)
 	})}
-	go func() { _ = web.Serve(l) }()
-	t.Cleanup(func() { _ = web.Close() })
+	var serving sync.WaitGroup
+	serving.Go(func() { _ = web.Serve(l) })
+	t.Cleanup(func() {
+		_ = web.Close()
+		serving.Wait() // Close does not free the address if Serve has not started yet
+	})
 	return s
 }
 
