@@ -13,6 +13,13 @@ updates:
       # This version does not build with our version of raft.
       - dependency-name: github.com/hashicorp/raft-wal
         versions: ["0.4.2"]
+      # Our version of raft imports go-metrics/compat, which these versions drop. Upgrade them together with raft.
+      - dependency-name: github.com/hashicorp/go-metrics
+        versions: [">=0.7.0"]
+      - dependency-name: github.com/hashicorp/memberlist
+        versions: [">=0.7.0"]
+      - dependency-name: github.com/hashicorp/serf
+        versions: [">=0.11.0"]
 
   - package-ecosystem: gomod
     directories: [/tools, /tools/*, /test/bench, /test/clients, /test/clients/vault, /engine/internal/backup/destination/buckets]

@@ -8,7 +8,6 @@ import (
 	"context"
 	"os"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -52,15 +51,14 @@ func (t tap) offer(s *Series, v float64) {
 func (s *Sink) Push(ctx context.Context, to Receivers, names Names, log hclog.Logger) {
 	var out metrics.FanoutSink
 	if to.StatsD != "" {
-		sink, _ := metrics.NewStatsdSinkWithLogger(to.StatsD, &complaints{log: log, address: to.StatsD}) // it connects later, and cannot fail
-		out = append(out, sink)
+		out = append(out, startLineSink(ctx, "udp", to.StatsD, statsdLine, log))
 	}
 	if to.Statsite != "" {
-		sink, _ := metrics.NewStatsiteSinkWithLogger(to.Statsite, &complaints{log: log, address: to.Statsite}) // likewise
-		out = append(out, sink)
+		out = append(out, startLineSink(ctx, "tcp", to.Statsite, statsdLine, log))
 	}
 	if to.DogStatsD.Address != "" {
-		out = append(out, startDogSink(ctx, to.DogStatsD, &names, log))
+		network, address := to.DogStatsD.endpoint()
+		out = append(out, startLineSink(ctx, network, address, to.DogStatsD.dialect(&names), log))
 	}
 	if len(out) > 0 {
 		defer out.Shutdown()
@@ -143,25 +141,3 @@ func (p *pusher) sendCounters(sums map[*Series]float64) {
 	}
 	p.sums = sums
 }
-
-// complaints logs the errors of one receiver. The library reports one every few seconds while the receiver is down.
-type complaints struct {
-	log     hclog.Logger
-	address string
-
-	mu   sync.Mutex
-	last time.Time
-}
-
-// Warn implements metrics.SinkLogger.
-func (c *complaints) Warn(_ string, args ...any) {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	if time.Since(c.last) >= complainEvery {
-		c.last = time.Now()
-		c.log.With("address", c.address).Warn("metrics are dropped, because their receiver does not accept them", args...)
-	}
-}
-
-// Error implements metrics.SinkLogger.
-func (c *complaints) Error(message string, args ...any) { c.Warn(message, args...) }

@@ -60,6 +60,7 @@ func New() *Sink { return &Sink{series: make(map[string]*Series)} }
 // go-metrics.
 var Process = sync.OnceValue(func() *Sink {
 	s := New()
+	receiveFromLibraries(s)
 	cfg := metrics.DefaultConfig("")
 	cfg.EnableHostname = false
 	cfg.EnableRuntimeMetrics = false // collecting them stops the world, and the Prometheus handler has its own

@@ -21,7 +21,7 @@ import (
 
 // reviewedVersions are the versions for which README.md holds.
 var reviewedVersions = []string{
-	"github.com/hashicorp/raft v1.8.0",
+	"github.com/hashicorp/raft v1.7.3",
 	"github.com/hashicorp/raft-wal v0.4.1",
 }
 

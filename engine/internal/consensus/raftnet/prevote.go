@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	metrics "github.com/hashicorp/go-metrics"
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
@@ -80,6 +81,8 @@ func (t *Transport) firstRound() (round time.Time, ok bool) {
 
 // preVote passes a pre-vote request to raft, or refuses it.
 func (t *Transport) preVote(rpc raft.RPC, req *raft.RequestPreVoteRequest) {
+	// Raft counts pre-votes as raft.rpc.requestVote.
+	defer metrics.MeasureSince([]string{"raft", "rpc", "requestPreVote"}, time.Now())
 	c := candidateOf(req)
 	if round, ok := t.awaitLeaderLoss(); ok && !c.last.Before(t.last()) && !t.ballot.support(round, c, true) {
 		rpc.Respond(&raft.RequestPreVoteResponse{RPCHeader: req.RPCHeader}, nil)
