@@ -27,7 +27,7 @@ mirror() {
   done
 }
 offline() { TF_CLI_CONFIG_FILE=$work/mirror.tfrc TF_PLUGIN_CACHE_DIR='' "$terraform" "$@" -no-color; }
-mirror holdfastdb/holdfast/0.6.0 "$bin/terraform-provider-holdfast"
+mirror holdfastdb/holdfast/0.7.0 "$bin/terraform-provider-holdfast"
 
 # Prints the version of a provider that is installed from conda-forge. It must satisfy the module's constraint.
 pinned() {

@@ -1,7 +1,7 @@
 # Three servers with side volumes, and a client node. Nodes use mutual TLS, and ACLs deny by default.
 # Run ./setup.sh once before the first start: see README.md.
 x-node: &node
-  image: ${HOLDFAST_IMAGE:-ghcr.io/holdfastdb/holdfast:0.6.0}
+  image: ${HOLDFAST_IMAGE:-ghcr.io/holdfastdb/holdfast:0.7.0}
   command: [agent]
   restart: unless-stopped
   stop_grace_period: 30s

@@ -3,7 +3,7 @@
 # DOCKER=podman selects another container engine, and HOLDFAST_IMAGE another image.
 set -eu
 cd "$(dirname "$0")"
-docker=${DOCKER:-docker} image=${HOLDFAST_IMAGE:-ghcr.io/holdfastdb/holdfast:0.6.0}
+docker=${DOCKER:-docker} image=${HOLDFAST_IMAGE:-ghcr.io/holdfastdb/holdfast:0.7.0}
 
 if [ -e .env ]; then
   echo "This example is already set up. To start again, remove it as README.md describes." >&2

@@ -8,7 +8,7 @@ terraform {
     }
     holdfast = {
       source  = "holdfastdb/holdfast"
-      version = "~> 0.6.0"
+      version = "~> 0.7.0"
     }
   }
 }

@@ -12,7 +12,7 @@ import (
 )
 
 // development is the version of every build that is not a release. GNUmakefile reads it from this line.
-const development = "0.6.0-dev"
+const development = "0.7.0-dev"
 
 // untagged matches the module version of a commit without a tag, or of a modified checkout.
 var untagged = regexp.MustCompile(`\d{14}-[0-9a-f]{12}$|\+dirty$`)
