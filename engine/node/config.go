@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
@@ -230,7 +231,7 @@ func (c *Config) setDefaults() {
 	setDefault(&t.TrailingLogs, 4096)
 	setDefault(&t.HandOverAfter, 5*time.Second)
 	setDefault(&t.ReplaceAfter, time.Minute)
-	setDefault(&t.DemoteAfter, 10*time.Minute)
+	setDefault(&t.DemoteAfter, 15*time.Minute)
 	setDefault(&t.SettleFor, 10*time.Second)
 	setDefault(&t.EntriesInFlight, 1)
 	if c.Logger == nil {
@@ -514,6 +515,14 @@ func (c *Config) discovery() bootstrap.Options {
 }
 
 func (c *Config) locatesServers() bool { return c.FindServers || c.LocateServers }
+
+// reconnectTimeout returns how long a failed node is expected to return.
+func (c *Config) reconnectTimeout() time.Duration {
+	if c.Gossip == nil || c.Gossip.ReconnectTimeout == 0 {
+		return gossip.DefaultReconnectTimeout
+	}
+	return c.Gossip.ReconnectTimeout
+}
 
 // joinAddresses returns the configured addresses at which to look for the cluster.
 func (c *Config) joinAddresses(ctx context.Context) []string {

@@ -215,7 +215,7 @@ func (n *Node) measureAutopilot(metrics *telemetry.Sink) {
 	if leader.Addr != "" {
 		known, _, _ := first.members.Members(context.Background(), contract.Stale) // a stale read neither waits nor fails
 		for _, m := range known.Servers {
-			if !leader.Self { // followers are not notified of volatile fields
+			if !leader.Self && m.Voter { // followers are not notified of volatile fields, but of a promotion
 				m.Healthy = m.Alive
 			}
 			servers = append(servers, m)

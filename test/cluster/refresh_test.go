@@ -9,10 +9,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -51,20 +53,98 @@ func (c *Cluster) awaitRaft(name, want string) {
 	})
 }
 
-// After two of five servers are gone, the other three tolerate a failure, and none of them is removed. The two return with their
-// data, unaided. The test fails without removeDeparted, and if replacementOf refuses every former member.
+// leave stops a server that has announced its departure.
+func (c *Cluster) leave(name string) {
+	c.tb.Helper()
+	if err := c.Node(name).Leave(c.tb.Context()); err != nil {
+		c.tb.Fatal(err)
+	}
+	c.Stop(name)
+}
+
+// expectStatus checks the cluster's health, as a node reports it.
+func (c *Cluster) expectStatus(name string, want health.Status) {
+	c.tb.Helper()
+	c.awaitResponse(c.Node(name), "/_status/cluster", fmt.Sprintf(`"health":{"status":%q`, want))
+}
+
+// awaitChecks waits until the checks of a maintenance script pass: the servers are ready, and autopilot is healthy.
+func (c *Cluster) awaitChecks(servers ...string) {
+	c.tb.Helper()
+	for _, name := range servers {
+		Eventually(c.tb, name+" to be ready", c.Node(name).Ready)
+	}
+	c.awaitResponse(c.Node(servers[0]), "/v1/operator/autopilot/health", `"Healthy":true`)
+}
+
+// Five servers reboot zone by zone. Those that only stop keep their votes. Those that leave lose them, and the test then fails
+// if autopilot is healthy before they vote again.
+func TestRebootByZone(t *testing.T) {
+	t.Parallel()
+	for name, tc := range map[string]struct {
+		stop   func(*Cluster, string)
+		config func(*node.Config)
+		during string
+	}{
+		"stopped": {(*Cluster).Stop, discovers, "a b c d e"},
+		"listed":  {(*Cluster).Stop, gossiping, "a b c d e"},
+		"left":    {(*Cluster).leave, discovers, "c d e"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			virtual.Test(t, func(t *testing.T) {
+				c := New(t, Options{Servers: 5, Configure: func(cfg *node.Config) {
+					tc.config(cfg)
+					cfg.Timing.SettleFor = 10 * time.Second
+				}})
+				c.Put("a", "k", "v1")
+				c.awaitMembers("e", "a:alive b:alive c:alive d:alive e:alive")
+				tc.stop(c, "a")
+				tc.stop(c, "b")
+				time.Sleep(30 * time.Second) // the reboot
+				c.awaitRaft("e", tc.during)
+				if name != "left" {
+					c.expectStatus("e", health.Degraded)
+				}
+				c.Start("a")
+				c.Start("b")
+				c.awaitChecks("a", "b")
+				c.Kill("c")
+				c.Kill("d")
+				c.Put("e", "k", "v2")
+			})
+		})
+	}
+}
+
+// Two of five servers fail for good. They lose their votes, so that the others tolerate a failure, and the status reports them
+// until they are forgotten. The leader has restarted, so gossip does not reap them. Both return with their data, unaided. The
+// test fails without removeDeparted, and if replacementOf refuses every former member.
 func TestScaleDownAndBack(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := discovering(t)
-		c.Kill("d")
-		c.awaitRaft("a", "a b c e")
-		c.Stop("e")
+		c := New(t, Options{Servers: 5, Configure: func(cfg *node.Config) {
+			discovers(cfg)
+			cfg.Timing.DemoteAfter = 5 * time.Second
+			cfg.Gossip.ReconnectTimeout = 20 * time.Second
+		}})
+		c.Put("a", "k", "v1")
+		c.killAll(c.Names()...)
+		for _, name := range []string{"a", "b", "c"} {
+			c.Start(name)
+		}
+		Eventually(t, "the demotions", func() error {
+			if got := c.voters("a"); got != "a b c" {
+				return errors.New("the voters are " + got)
+			}
+			return nil
+		})
+		c.expectResponse(c.Node("a"), "GET /v1/operator/autopilot/health", "", 429, `"Name":"e"`)
+		c.expectStatus("a", health.Degraded)
 		c.awaitRaft("a", "a b c")
-		c.expectResponse(c.Node("a"), "GET /v1/operator/autopilot/health", "", 200, `"Healthy":true`)
+		c.expectStatus("a", health.Healthy)
 
 		c.Stop("c")
-		c.awaitMembers("a", "a:alive b:alive c:failed d:failed e:failed")
 		c.Put("a", "k", "v2")
 		for _, name := range []string{"c", "d", "e"} {
 			c.Start(name)
@@ -76,6 +156,43 @@ func TestScaleDownAndBack(t *testing.T) {
 	})
 }
 
+// threeOfFive starts the servers a, b and c, which discover each other. The servers d and e can join later.
+func threeOfFive(t *testing.T) *Cluster {
+	t.Helper()
+	c := newStopped(t, Options{Servers: 5, Configure: func(cfg *node.Config) {
+		discovers(cfg)
+		if cfg.Joins = cfg.Node > "c"; !cfg.Joins {
+			cfg.Servers = cfg.Servers[:3]
+		}
+	}})
+	for _, name := range []string{"a", "b", "c"} {
+		c.Start(name)
+	}
+	c.Put("a", "k", "v1")
+	return c
+}
+
+// Servers are terminated without leaving, before and after their replacements start. The second is the leader, so its successor must
+// know that the cluster has grown. The test fails without removeReplaced.
+func TestReplacedServerIsRemoved(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c := threeOfFive(t)
+		c.awaitMembers("a", "a:alive b:alive c:alive")
+		c.Kill("c")
+		c.Start("d")
+		c.awaitRaft("a", "a b d")
+		c.Start("e")
+		c.awaitRaft("a", "a b d e")
+		leader := c.Leader("default")
+		c.Kill(leader)
+		rest := slices.DeleteFunc([]string{"a", "b", "d", "e"}, func(name string) bool { return name == leader })
+		c.awaitRaft(rest[0], strings.Join(rest, " "))
+		c.awaitChecks(rest...)
+		c.expectStatus(rest[0], health.Healthy)
+	})
+}
+
 // Without the cleanup of dead servers, a server stops being a member only if it leaves, or is forced to.
 func TestDepartureWithoutCleanup(t *testing.T) {
 	t.Parallel()
@@ -83,10 +200,7 @@ func TestDepartureWithoutCleanup(t *testing.T) {
 		c := discovering(t)
 		c.set(kv.SettingCleanupDeadServers, "false")
 		c.Kill("d")
-		if err := c.Node("e").Leave(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		c.Stop("e")
+		c.leave("e")
 		c.awaitMembers("a", "a:alive b:alive c:alive d:failed e:left")
 		c.awaitRaft("a", "a b c d")
 		if err := c.Node("a").Gossip().ForceLeave("d", true); err != nil {
@@ -118,6 +232,10 @@ func TestRemovedServerRepairsItself(t *testing.T) {
 		c.Put("a", "k", "v")
 		c.awaitMembers("a", "a:alive b:alive c:alive d:alive e:alive")
 		c.corruptBeyondRepair("e")
+		c.awaitMembers("a", "a:alive b:alive c:alive d:alive e:failed")
+		if err := c.Node("a").Gossip().ForceLeave("e", false); err != nil {
+			t.Fatal(err)
+		}
 		c.awaitRaft("a", "a b c d")
 		Eventually(t, "the others to stop listing it", func() error {
 			if known, err := node.SavedServers(c.Config(c.Leader("default")).Stores[0].Path); err != nil || len(known.Servers) != 4 {

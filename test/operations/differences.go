@@ -16,6 +16,8 @@ const (
 	RejoinEmpty
 	// ConfirmRestore repeats a refused restore with -other-cluster.
 	ConfirmRestore
+	// ForceLeave forces the step's server to leave.
+	ForceLeave
 )
 
 // A Difference is a case in which Consul may recover unaided, and Holdfast needs an operator.
@@ -32,6 +34,13 @@ var differences = []Difference{
 		Row:     "A server with `bootstrap_expect = 1` and no `retry_join` loses its volume, and a client writes to it before its cluster calls",
 		Remedy:  RejoinEmpty,
 		applies: func(_ Layout, step Step) bool { return step.Without == Peers },
+	},
+	{
+		Row:    "A server is stopped for good without leaving, and is not replaced, or is one of an even number",
+		Remedy: ForceLeave,
+		applies: func(l Layout, step Step) bool {
+			return step.Verb == Remove || (step.Verb == Replace && len(l.Servers)%2 == 0)
+		},
 	},
 	{
 		Row:     "A backup is restored after all servers were rebuilt",

@@ -274,6 +274,9 @@ func (r *runner) reboot(ctx context.Context, n Node, without string) error {
 
 // remedy does what the row of a difference tells an operator.
 func (r *runner) remedy(ctx context.Context, remedy Remedy, n Node) error {
+	if remedy == ForceLeave {
+		return r.operate(ctx, "force-leave", r.step.Node)
+	}
 	if remedy == RestartClients {
 		var errs []error
 		for _, client := range r.layout.Clients {

@@ -31,6 +31,8 @@
 //   - a copy and its original do not both keep running while another server reaches both, the cluster is not healthy while
 //     its replicas differ, and the status reports exactly the clocks that differ (judge_status.go);
 //   - while no write succeeds, a fleet sends fewer bytes than at rest, and each node dials at most every 3 s (judge_fleet.go);
+//   - a server that is only stopped or cut off keeps its vote for 15 minutes, unless the voters are even and may replace each other,
+//     and autopilot's health fails while a member waits for its vote (judge_votes.go);
 //   - no server votes twice in a term, and no term has two leaders, unless a server has returned to an earlier state;
 //   - no server is quarantined or has a differing state hash, and only a damaged one reports corruption;
 //   - a damaged server votes again without an operator, except that the schedule restores the files that no other server has,
@@ -55,7 +57,8 @@
 //   - nothing that abandoned servers wrote is visible;
 //   - a recent scheduled backup exists, and all retained ones are intact.
 //
-// A cluster with discovery must also recover from maintenance without an operator, as Consul does (judge_applications.go):
+// A cluster with discovery must also recover from maintenance, as Consul does (judge_applications.go). Its operator only forces retired
+// servers to leave, unless new ones have replaced them in a cluster of odd size:
 //
 //   - within two minutes, DNS on every node has exactly the current machines, a lock can be taken, and a watch is woken;
 //   - the servers are not healthy for more than 25 s before that;

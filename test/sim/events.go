@@ -12,6 +12,7 @@ import (
 // Begin implements judge.Cluster. It is the one place that maps the verbs of a schedule to the simulator.
 func (w *world) Begin(e schedule.Event) (end func()) {
 	w.begun.Add(1)
+	w.noteExcuses(e)
 	on := w.machines(e.On)
 	switch e.Verb {
 	case schedule.Kill, schedule.Stop, schedule.Leave, schedule.PowerCut, schedule.Pause, schedule.Isolate:

@@ -46,6 +46,7 @@ func (w *world) monitor() (stop func()) {
 	running.Go(func() { judge.Every(time.Second, end, w.judgeStalls) })
 	running.Go(func() { judge.Every(time.Second, end, w.judgeRejoins) })
 	running.Go(func() { judge.Every(time.Second, end, (&statusJudge{w: w}).check) })
+	running.Go(func() { judge.Every(time.Second, end, (&voteJudge{w: w}).check) })
 	running.Go(func() { judge.Every(readInterval, end, newReadJudge(w, &running).check) })
 	running.Go(func() { w.judgeFleetLoad(end) })
 	running.Go(func() { w.claims().Judge(end) })

@@ -6,13 +6,18 @@ package sim
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
 )
 
-// retire ends servers for good. The cluster has to notice that itself.
+// findsServers reports whether the servers maintain their list themselves, so that one may replace another.
+func (w *world) findsServers() bool { return w.discovers() || len(w.config.Expect) > 0 }
+
+// retire ends servers for good, without telling the cluster.
 func (w *world) retire(e schedule.Event) {
 	for _, s := range w.machines(e.On) {
 		e.Verb = e.By
@@ -20,6 +25,32 @@ func (w *world) retire(e schedule.Event) {
 		s.awaitStopped()
 		w.setMembers(without(w.members(), s))
 	}
+}
+
+// dismissRetired does what the manual asks of an operator who has stopped servers for good: it forces them to leave. That is
+// not necessary if new servers have promptly taken their places in a cluster of odd size.
+func (w *world) dismissRetired() {
+	members := w.members()
+	if len(members) == w.largest && len(members)%2 == 1 && w.excuses.age() < keepsVoteFor {
+		return
+	}
+	w.await("the retired servers are removed", convergeTime, func(ctx context.Context) error {
+		leader := w.leader("default")
+		if leader == nil {
+			return errors.New("there is no leader")
+		}
+		for _, m := range leader.configuration("default") {
+			if slices.Contains(members, w.byName[m.Node]) {
+				continue
+			}
+			err := leader.api.ForceLeave(ctx, m.Node, false)
+			if err != nil { // gossip has forgotten it in a restart
+				err = leader.api.RemoveServer(ctx, "", m.ID)
+			}
+			return errors.Join(fmt.Errorf("%s is a member", m.ID), err)
+		}
+		return nil
+	})
 }
 
 // rebuild replaces all servers by empty ones with the same names and addresses, and restores a snapshot there. Client

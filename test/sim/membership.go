@@ -112,6 +112,7 @@ func (w *world) settle() {
 		}
 	}
 	if w.discovers() {
+		w.dismissRetired()
 		w.awaitApplications()
 		w.awaitAutopilot()
 	}
@@ -119,6 +120,8 @@ func (w *world) settle() {
 	w.awaitMembers(w.members())
 	w.judgeFleetSettles()
 	w.begun.Store(0)
+	w.excuses.reset()
+	w.largest = max(w.largest, len(w.members()))
 }
 
 // keepMajority makes all servers unavailable except for a majority of the voters, which it brings back.

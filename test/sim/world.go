@@ -34,6 +34,8 @@ type world struct {
 	load      atomic.Pointer[workload.Run] // nil during setup
 	ballots   ballots
 	losses    *losses
+	excuses   excuses
+	largest   int            // the most members that the cluster has settled with
 	unplanned atomic.Int64   // elections, excluding leader placement's moves for locality or latency
 	still     chan struct{}  // capacity 1: a lock held around synctest.Wait
 	seconds   atomic.Int64   // of virtual time, for the watchdog outside the bubble
@@ -64,6 +66,8 @@ const clientMachine = "clients"
 func newWorld(t *testing.T, config schedule.Cluster) *world {
 	w := &world{Journal: judge.NewJournal(), config: config, dir: simdisk.TempDir(t), byName: map[string]*machine{}, still: make(chan struct{}, 1)}
 	w.losses = newLosses()
+	w.excuses.reset()
+	w.largest = config.Servers
 	w.state.wiped = map[raftID]bool{}
 	w.state.committed = map[string]time.Time{}
 	w.net = virtual.NewNetwork(cmp.Or(config.Hop, virtual.LocalHop), map[string]string{})

@@ -33,8 +33,8 @@ type Timing struct {
 	// ReplaceAfter is how long a voter must be unresponsive before an empty store on its node may replace it: 1 min. If the
 	// new server has the voter's address, the wait is at most two heartbeat timeouts.
 	ReplaceAfter time.Duration
-	// DemoteAfter is how long a voter must be unresponsive before it loses its vote until it returns: 10 min. Three other
-	// voters must remain.
+	// DemoteAfter is how long a voter must be unresponsive before it loses its vote until it returns: 15 min. Three other
+	// voters must remain. It is also how long a new server may turn out to be the replacement of another.
 	DemoteAfter time.Duration
 	// KeepDeadServers disables that demotion, unless the cluster sets autopilot.cleanup_dead_servers.
 	KeepDeadServers bool

@@ -22,6 +22,10 @@ type Members struct {
 	Leader  string // ID of the server
 	Term    uint64
 	Servers []Member // in the order of raft's configuration
+	// Size is the number of servers before the recent changes, the last of which was at Resized. Servers in excess of it may
+	// replace failed ones. It is 0 if the leader does not report it.
+	Size    int       `json:",omitzero"`
+	Resized time.Time `json:",omitzero"`
 }
 
 // A Member is one server of a partition.
@@ -40,8 +44,8 @@ type Member struct {
 	Alive                    bool
 	CreateIndex, ModifyIndex uint64 // values of Members.Index
 
-	// The remaining fields are volatile. Healthy reports whether the server responds promptly and lags little, so that the
-	// leader can count on it. Since is when that last changed.
+	// The remaining fields are volatile. Healthy reports whether the server responds promptly, lags little and is not
+	// waiting for its vote, so that the leader can count on it. Since is when that last changed.
 	Healthy             bool
 	Since               time.Time
 	Silent              time.Duration // since its latest acknowledgement

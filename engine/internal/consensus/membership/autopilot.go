@@ -304,7 +304,7 @@ func (a *autopilot) currentRules() quorum.Rules {
 	}
 	if a.m.opts.Discovers {
 		rules.Interchangeable = true
-		rules.DeadAfter = max(contract.FailAfter, rules.Answering)
+		rules.ForgetAfter = a.m.opts.ReconnectTimeout
 	}
 	return rules
 }
@@ -315,7 +315,7 @@ func (a *autopilot) view(leads *replica.LeaderInfo, now time.Time) *quorum.Membe
 		a.term, a.termStart, a.healthySince = leads.Term, now, map[string]time.Time{}
 	}
 	m := a.m
-	v := &quorum.Membership{Self: m.r.ID(), Resigns: !m.votes.Load(), Health: map[string]quorum.Health{}}
+	v := &quorum.Membership{Self: m.r.ID(), Resigns: !m.votes.Load(), Size: m.health.state.Load().Size, Health: map[string]quorum.Health{}}
 	commit := m.r.Raft().Load().CommitIndex()
 	maxSilent, maxBehind := caughtUpLimits(a.rules, a.settings())
 	for _, s := range m.r.Raft().Recorded() {

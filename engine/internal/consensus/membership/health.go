@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
+	"slices"
 	"strconv"
 	"sync"
 	"sync/atomic"
@@ -120,10 +121,30 @@ func (r *healthTracker) observe(v *replica.LeaderInfo, node string, who caller) 
 			member.Alive = member.Silent <= contract.FailAfter
 			blocking := m.r.NoProgress() != nil && ack.Last < m.r.Raft().Load().LastIndex()
 			member.Healthy = health.Follower{Silent: member.Silent, Index: ack.Last, Diverged: m.opts.Hashes.Differs(id), Blocking: blocking}.Healthy(commit, m.autopilot.rules.Answering)
+			if !member.Voter && m.meantToVote(member.Node) { // a script must not stop the next server yet
+				member.Healthy = false
+			}
 		}
 		seen.Servers = append(seen.Servers, member)
 	}
-	return r.publishLocked(assignIndexes(&r.state.Load().Members, seen, now))
+	before := &r.state.Load().Members
+	seen.Size, seen.Resized = settledSize(before, seen.Servers, now, m.opts.Timing.DemoteAfter)
+	return r.publishLocked(assignIndexes(before, seen, now))
+}
+
+// settledSize returns the Size and Resized of the members that follow before. A new number of servers becomes the size once it
+// has lasted for settle. A greater one also waits while a server is down, because that may be the one that was replaced.
+func settledSize(before *contract.Members, servers []contract.Member, now time.Time, settle time.Duration) (size int, resized time.Time) {
+	down := slices.ContainsFunc(servers, func(s contract.Member) bool { return !s.Alive })
+	switch {
+	case before.Size == 0:
+		return len(servers), now
+	case len(servers) != len(before.Servers):
+		return before.Size, now
+	case now.Sub(before.Resized) < settle, down && len(servers) > before.Size:
+		return before.Size, before.Resized
+	}
+	return len(servers), before.Resized
 }
 
 // assignIndexes assigns indexes to the observed members, continuing from the previous ones.

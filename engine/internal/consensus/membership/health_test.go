@@ -49,3 +49,31 @@ func TestRosterIndexes(t *testing.T) {
 		}
 	}
 }
+
+func TestSettledSize(t *testing.T) {
+	const settle = 15 * time.Minute
+	now := time.Now()
+	servers := func(alive, down int) []contract.Member {
+		return append(slices.Repeat([]contract.Member{{Alive: true}}, alive), make([]contract.Member, down)...)
+	}
+	for _, tc := range []struct {
+		name              string
+		size, had         int
+		ago               time.Duration
+		alive, down, want int
+	}{
+		{name: "the first observation", alive: 4, down: 1, want: 5},
+		{name: "a server joins", size: 3, had: 3, ago: time.Hour, alive: 4, want: 3},
+		{name: "it has joined recently", size: 3, had: 4, ago: time.Minute, alive: 4, want: 3},
+		{name: "it has joined long ago", size: 3, had: 4, ago: settle, alive: 4, want: 4},
+		{name: "another is down since", size: 3, had: 4, ago: time.Hour, alive: 3, down: 1, want: 3},
+		{name: "a server has left, and may return", size: 5, had: 4, ago: time.Minute, alive: 4, want: 5},
+		{name: "it has left long ago", size: 5, had: 4, ago: settle, alive: 3, down: 1, want: 4},
+	} {
+		before := contract.Members{Servers: servers(tc.had, 0), Size: tc.size, Resized: now.Add(-tc.ago)}
+		size, resized := settledSize(&before, servers(tc.alive, tc.down), now, settle)
+		if size != tc.want || resized.Equal(now) != (tc.had != tc.alive+tc.down) {
+			t.Errorf("%s: the size is %d since %v, want %d", tc.name, size, now.Sub(resized), tc.want)
+		}
+	}
+}

@@ -8,6 +8,7 @@ import (
 	"context"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -42,6 +43,8 @@ type Options struct {
 	Expect    int
 	// Presence, if set, returns what gossip knows of a node. Without it, no server is removed automatically.
 	Presence func(node string) quorum.Presence
+	// ReconnectTimeout is how long a failed server is expected to return.
+	ReconnectTimeout time.Duration
 	// NodeID, Version and Locality are reported to the leader.
 	NodeID, Version, Locality string
 	// ACLPolicy returns the default policy in a state, or the empty string if ACLs are disabled.
@@ -95,6 +98,11 @@ func (m *Manager) SetServers(servers []contract.Server) {
 
 // Votes reports whether this server is meant to be a voter.
 func (m *Manager) Votes() bool { return m.votes.Load() }
+
+// meantToVote reports whether another node's server is to have a vote. All discovered servers are.
+func (m *Manager) meantToVote(node string) bool {
+	return m.opts.Discovers || slices.ContainsFunc(m.others.all(), func(s contract.Server) bool { return s.Name == node && s.Voter })
+}
 
 // Others returns the servers that the cluster is meant to have, without this one. Callers must not change the result.
 func (m *Manager) Others() []contract.Server { return m.others.all() }

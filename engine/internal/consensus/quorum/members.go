@@ -55,6 +55,8 @@ type Membership struct {
 	Requests []Server
 	// Resigns means that the leader is to lose its own vote, and has found no successor.
 	Resigns bool
+	// Size is how many servers the cluster had before its recent changes, or 0 if that is unknown.
+	Size int
 }
 
 // Rules are the thresholds for automatic membership changes.
@@ -68,11 +70,11 @@ type Rules struct {
 	// Interchangeable is set unless the configuration lists the servers by name. Each listed server is meant to vote, so none
 	// replaces another, and none is removed automatically.
 	Interchangeable bool
-	// DeadAfter is how long an interchangeable server must be unresponsive before it is demoted, and then removed.
-	DeadAfter time.Duration
-	// MinVoters, if it exceeds LeastVoters, is how many voters remain when absent ones are demoted.
+	// ForgetAfter is how long an interchangeable server must be unresponsive before it is removed without a replacement.
+	ForgetAfter time.Duration
+	// MinVoters, if it exceeds LeastVoters, is how many voters remain when absent ones are demoted or removed.
 	MinVoters int
-	// KeepDeparted prevents that removal.
+	// KeepDeparted prevents the removal of absent servers.
 	KeepDeparted bool
 }
 
@@ -108,20 +110,20 @@ type Change struct {
 // A voter that has been unresponsive for DemoteAfter is demoted if at least three voters remain, so that they can
 // survive one more failure. It stays in the configuration, keeps its state, and requests its vote when it returns.
 //
-// Among interchangeable servers, a voter is demoted after DeadAfter already, or before the next promotion if that comes first:
-// dead voters would otherwise accumulate until they are half of all. A non-voter whose process is gone is then removed, which
-// cannot affect the quorum, and is added again if it returns. A server that has left needs neither DeadAfter nor DemoteAfter.
+// An interchangeable server is removed if it has left, if a new server has replaced it, or after ForgetAfter. It is added
+// again if it returns. Until then a failed server stays a member, because it may only be rebooting.
 //
 // Invariant: after a change, a majority of the new configuration's voters is responding.
 func Next(v *Membership, r Rules) (c Change, why map[string]string) {
 	why = map[string]string{}
+	removes := r.Interchangeable && !r.KeepDeparted
+	if removes { // before the next promotion, which may make the number of voters odd again
+		if c := v.removeReplaced(r); c.Kind != None {
+			return c, why
+		}
+	}
 	for _, s := range v.Requests {
 		c, reason := v.place(s, r)
-		if c.Kind == Vote && r.Interchangeable {
-			if first := v.demote(r, r.Answering); first.Kind != None {
-				return first, why
-			}
-		}
 		if c.Kind != None {
 			c.Request = s
 			return c, why
@@ -130,14 +132,10 @@ func Next(v *Membership, r Rules) (c Change, why map[string]string) {
 			why[s.ID] = reason
 		}
 	}
-	if !r.Interchangeable {
-		return v.demote(r, r.DemoteAfter), why
-	}
-	wait := min(r.DemoteAfter, r.DeadAfter)
-	if c := v.demote(r, wait); c.Kind != None || r.KeepDeparted {
+	if c := v.demote(r); c.Kind != None || !removes {
 		return c, why
 	}
-	return v.removeDeparted(r, wait), why
+	return v.removeDeparted(r), why
 }
 
 // LeastVoters is the minimum number of voters after an automatic demotion or a leave. Two voters cannot tolerate any
@@ -156,30 +154,71 @@ func (v *Membership) absent(s Server, r Rules, wait time.Duration) bool {
 	return r.DemoteAfter > 0 && h.Silent > wait
 }
 
-// demote returns the demotion of the absent voter that has been unresponsive the longest.
-func (v *Membership) demote(r Rules, wait time.Duration) Change {
-	var longest Server
+// asks reports whether a server has recently sent a request, other than the one to leave.
+func (v *Membership) asks(s Server) bool {
+	return slices.ContainsFunc(v.Requests, func(o Server) bool { return o.ID == s.ID && !o.Leaves })
+}
+
+// longestSilent returns the matching server that has been unresponsive the longest.
+func (v *Membership) longestSilent(matches func(Server) bool) (longest Server, found bool) {
 	for _, s := range v.Servers {
-		if s.Voter && v.absent(s, r, wait) && v.Health[s.ID].Silent > v.Health[longest.ID].Silent {
-			longest = s
+		if matches(s) && (!found || v.Health[s.ID].Silent > v.Health[longest.ID].Silent) {
+			longest, found = s, true
 		}
 	}
-	if longest.ID == "" || v.voters() <= max(LeastVoters, r.MinVoters) {
+	return longest, found
+}
+
+// sparesVoter reports whether enough voters would remain without one of them.
+func (v *Membership) sparesVoter(r Rules) bool { return v.voters() > max(LeastVoters, r.MinVoters) }
+
+// demote returns the demotion of the absent voter that has been unresponsive the longest.
+func (v *Membership) demote(r Rules) Change {
+	s, found := v.longestSilent(func(s Server) bool { return s.Voter && v.absent(s, r, r.DemoteAfter) })
+	if !found || !v.sparesVoter(r) {
 		return Change{}
 	}
-	c, _ := v.resign(longest, r)
+	c, _ := v.resign(s, r)
 	return c
 }
 
 // removeDeparted returns the removal of an absent non-voter. One whose process runs stays, so that the status reports its trouble.
-func (v *Membership) removeDeparted(r Rules, wait time.Duration) Change {
+func (v *Membership) removeDeparted(r Rules) Change {
 	for _, s := range v.Servers {
-		asks := slices.ContainsFunc(v.Requests, func(o Server) bool { return o.ID == s.ID && !o.Leaves })
-		if !s.Voter && !asks && v.absent(s, r, wait) && v.Health[s.ID].Presence != Running && v.majority(v.Servers, r) {
+		gone := v.absent(s, r, r.ForgetAfter) && v.Health[s.ID].Presence != Running
+		if !s.Voter && gone && !v.asks(s) && v.majority(v.Servers, r) {
 			return Change{Kind: Remove, Server: s}
 		}
 	}
 	return Change{}
+}
+
+// removeReplaced returns the removal of a failed server whose place a new one has taken, under another name.
+//
+// The evidence is that the cluster has more servers than its Size, so each new server replaces at most one, and a server that
+// returns replaces none. That evidence can mislead: the cluster may have been enlarged, and the failed server may be rebooting.
+// A voter is therefore removed only from an even number of voters. Every majority of 2n voters includes a majority of the
+// remaining 2n-1, so the cluster survives every later failure that it would have survived with that voter.
+func (v *Membership) removeReplaced(r Rules) Change {
+	failed := func(s Server) bool { return v.absent(s, r, r.Answering) && v.Health[s.ID].Presence == Failed }
+	places := 0
+	for _, s := range v.Servers {
+		h := v.Health[s.ID]
+		if h.Presence != Left && (s.Voter || failed(s) || h.CaughtUpFor >= r.Settle) {
+			places++
+		}
+	}
+	if v.Size == 0 || places <= v.Size {
+		return Change{}
+	}
+	s, found := v.longestSilent(func(s Server) bool { return !s.Voter && failed(s) && !v.asks(s) })
+	if !found && v.voters()%2 == 0 && v.sparesVoter(r) {
+		s, found = v.longestSilent(func(s Server) bool { return s.Voter && failed(s) })
+	}
+	if !found || MayRemove(v, s.ID, r) != "" {
+		return Change{}
+	}
+	return Change{Kind: Remove, Server: s}
 }
 
 // place returns the next step for one requesting server, or the reason to wait.

@@ -62,6 +62,9 @@ type Config struct {
 	Logger hclog.Logger
 }
 
+// DefaultReconnectTimeout is the default of Config.ReconnectTimeout.
+const DefaultReconnectTimeout = 72 * time.Hour
+
 // Status is the state of a member.
 type Status int
 
@@ -155,7 +158,7 @@ type Pool struct {
 func Start(cfg Config) *Pool {
 	cfg.JoinEvery = cmp.Or(cfg.JoinEvery, 30*time.Second)
 	cfg.Probe = cmp.Or(cfg.Probe, time.Second)
-	cfg.ReconnectTimeout = cmp.Or(cfg.ReconnectTimeout, 72*time.Hour)
+	cfg.ReconnectTimeout = cmp.Or(cfg.ReconnectTimeout, DefaultReconnectTimeout)
 	if cfg.Logger == nil {
 		cfg.Logger = hclog.NewNullLogger()
 	}
