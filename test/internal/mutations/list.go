@@ -158,6 +158,14 @@ var mutations = []mutation{
 		to:        `true`,
 	},
 	{
+		name:      "give-up",
+		guarantee: "Any connected majority elects a leader",
+		removes:   "the silence of a leader that has given up while raft waits for its disk",
+		file:      "engine/internal/consensus/raftnet/giveup.go",
+		from:      `HasGivenUp(term uint64) bool {`,
+		to:        `HasGivenUp(term uint64) bool { return false;`,
+	},
+	{
 		name:      "blank-disk",
 		guarantee: "Foreign disks are not modified",
 		removes:   "the refusal to format a disk that is not blank",

@@ -14,7 +14,11 @@ import (
 // An election interrupts all clients, so a leader in trouble steps down only if that helps: a majority must work
 // without it, and the successor must be healthier. There are two kinds of evidence. Acknowledgements cost nothing, and
 // rule out followers whose disks are as slow as the leader's. They can be out of date, so a Check then confirms the
-// others. The exception is a leader whose entries are lost, because it may be unable to reach a follower that works.
+// others.
+//
+// The leader's own trouble must not hide the majority from it, because its heartbeats prevent an election. A stalled leader
+// may be unable to send entries, so in a long stall only the checks count. A follower that the leader cannot reach counts if
+// one that works reaches it, or if the leader's entries are lost too.
 
 const (
 	// speedupFactor is the factor by which a follower's disk must be faster than the leader's. With equal disks, a write that
@@ -23,7 +27,7 @@ const (
 	// fastWrite is the longest append of a healthy disk.
 	fastWrite = 100 * time.Millisecond
 	// stallPause is the initial backoff between attempts to step down for a stall. A stall that has lasted for longStall
-	// overrides the backoff.
+	// overrides the backoff and the acknowledgements.
 	stallPause = time.Second
 	longStall  = 3 * time.Second
 	// fullPause is the initial backoff of a leader that is short of space. maxLinkPause limits that of one with bad links.
@@ -35,6 +39,8 @@ const (
 	unansweredLimit = time.Second
 	// checkLifetime, plus a multiple of a check's own duration, is the age at which the check is repeated.
 	checkLifetime = 3 * time.Second
+	// reportLag is how long the check of one follower may still count another that has failed.
+	reportLag = Window + 2*checkLifetime
 	// maxPauseDoublings limits the backoff.
 	maxPauseDoublings = 4
 	// ForgetTroubleAfter is the time without an attempt after which a Backoff starts over.
@@ -64,6 +70,8 @@ type Symptom struct {
 	// For is how long the trouble has lasted while this server leads, and Limit how long it is tolerated without backoff.
 	For, Limit time.Duration
 	Backoff    Backoff
+	// Blocked means that the leader's own disks are stalled while its entries are Uncommitted.
+	Blocked bool
 	// SharedLatency is not 0 if the log is on its side disk only because both of its disks have this latency.
 	SharedLatency time.Duration
 	// Cause describes a trouble that is not Forced.
@@ -77,9 +85,8 @@ type Symptom struct {
 
 // A Backoff records a server's attempts to step down for one trouble.
 type Backoff struct {
-	Count int           // attempts so far; for urgent troubles, terms with an attempt
+	Count int           // attempts so far
 	Age   time.Duration // of the last attempt
-	Retry bool          // that attempt was in the current term, so it has failed
 }
 
 func (b Backoff) double(d time.Duration) time.Duration { return d << min(b.Count, maxPauseDoublings) }
@@ -88,6 +95,8 @@ func (b Backoff) double(d time.Duration) time.Duration { return d << min(b.Count
 type Follower struct {
 	ID       string
 	Responds bool
+	// Silence is the time since it last acknowledged a request.
+	Silence time.Duration
 	// Connected means that it reports working links to a majority. Older versions do not.
 	Connected bool
 	// Last is the last index that it has acknowledged, and Complete whether that covers all committed entries.
@@ -196,8 +205,10 @@ func (s Symptom) healthier(followers []Follower) Verdict {
 		return v
 	}
 	working = filter(working, s.works)
-	if !slices.ContainsFunc(working, func(f Follower) bool { return f.Complete && f.Storing > 0 }) {
-		silent = 0 // the followers that work receive entries or may be installing a snapshot, so the network may be fine
+	// The network may be fine if the followers that work receive entries or may be installing a snapshot, or if the leader's own
+	// disks hold back the acknowledgements. Only their reports then show that a silent follower is up.
+	if s.Blocked || !slices.ContainsFunc(working, func(f Follower) bool { return f.Complete && f.Storing > 0 }) {
+		silent = min(silent, reachedOnlyBy(working, followers))
 	}
 	successors := filter(working, func(f Follower) bool { return !f.Tried && s.seemsHealthier(f) && s.isHealthier(f) })
 	if len(working)+silent < quorum || len(successors) == 0 {
@@ -208,6 +219,18 @@ func (s Symptom) healthier(followers []Follower) Verdict {
 	}
 	to := slices.MinFunc(successors, s.rank)
 	return Verdict{Trouble: s.Trouble, To: to.ID, Why: s.describe() + ", and " + evidence(to)}
+}
+
+// reachedOnlyBy returns how many followers are silent to the leader, but respond to one of those that work.
+func reachedOnlyBy(working, followers []Follower) (most int) {
+	// A follower counts the leader but not itself, so it reports this number if it reaches the same servers as the leader.
+	heard := len(filter(followers, func(f Follower) bool { return f.Silence <= reportLag }))
+	for _, f := range working {
+		if f.Check != nil && f.Check.Report != nil {
+			most = max(most, f.Check.Report.Peers-heard)
+		}
+	}
+	return most
 }
 
 // renewChecks removes the checks that are not evidence about this trouble, and returns the followers that need a new one.
@@ -238,14 +261,8 @@ func (s Symptom) limit() time.Duration {
 	afterPause := func(base time.Duration) time.Duration { return s.For + b.double(base) - b.Age }
 	switch s.Trouble {
 	case Stalled:
-		if b.Retry {
-			return s.Limit
-		}
 		return max(s.Limit, min(afterPause(stallPause), longStall))
 	case Uncommitted: // a longer limit also lets a large entry pass over a slow link
-		if b.Retry {
-			b.Count--
-		}
 		return b.double(s.Limit)
 	case Requested:
 		return s.Limit
@@ -266,7 +283,7 @@ func (s Symptom) catchesUp(f Follower) bool { return f.Storing > 0 && f.Storing 
 func (s Symptom) seemsToWork(f Follower) bool {
 	switch s.Trouble {
 	case Stalled:
-		return f.Responds && 2*f.Storing <= s.For
+		return f.Responds && (s.For > longStall || 2*f.Storing <= s.For)
 	case Uncommitted: // on disks that are known to be this slow, a check would only delay the commit further
 		return f.Responds && speedupFactor*f.Stored <= s.For
 	default:
@@ -278,7 +295,7 @@ func (s Symptom) seemsToWork(f Follower) bool {
 func (s Symptom) seemsHealthier(f Follower) bool {
 	switch latency := max(f.Storing, f.Stored); s.Trouble {
 	case Stalled:
-		return f.Complete && speedupFactor*latency <= s.For
+		return s.For > longStall || (f.Complete && speedupFactor*latency <= s.For)
 	case Uncommitted:
 		return true // missing acknowledgements are the trouble itself
 	default:

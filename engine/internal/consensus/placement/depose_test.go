@@ -17,7 +17,9 @@ func TestDecide(t *testing.T) {
 	type change = func(*Follower)
 	var (
 		stalled     = Symptom{Trouble: Stalled, For: 220 * ms, Limit: 200 * ms}
+		longStalled = Symptom{Trouble: Stalled, For: time.Minute, Limit: 200 * ms}
 		uncommitted = Symptom{Trouble: Uncommitted, For: 5100 * ms, Limit: 5 * s}
+		blocked     = Symptom{Trouble: Uncommitted, For: 11 * s, Limit: 5 * s, Blocked: true}
 		onSide      = Symptom{Trouble: BadDisk, For: 6 * s, Limit: 5 * s}
 		lingering   = Symptom{Trouble: BadDisk, For: 6 * s, Limit: 5 * s, SharedLatency: 50 * ms}
 		slow        = Symptom{Trouble: BadDisk, For: 6 * s, Limit: 5 * s}
@@ -25,6 +27,7 @@ func TestDecide(t *testing.T) {
 		healthy    = func(*Follower) {}
 		unchecked  = func(f *Follower) { f.Check = nil }
 		dead       = func(f *Follower) { f.Responds, f.Check = false, nil }
+		gone       = func(f *Follower) { dead(f); f.Silence = time.Minute }
 		lagging    = func(f *Follower) { f.Last, f.Complete = 5, false }
 		ahead      = func(f *Follower) { f.Last++; f.Check.Disk.Last.Index++ }
 		tried      = func(f *Follower) { f.Tried = true }
@@ -42,6 +45,7 @@ func TestDecide(t *testing.T) {
 	took := func(d time.Duration) change { return func(f *Follower) { f.Check.Disk.Took = d } }
 	aged := func(d time.Duration) change { return func(f *Follower) { f.Check.Age = d } }
 	unanswered := func(d time.Duration) change { return func(f *Follower) { f.Check, f.Unanswered = nil, d } }
+	reaches := func(peers int) change { return func(f *Follower) { f.Check.Report.Peers = peers } }
 	all := func(changes ...change) change {
 		return func(f *Follower) {
 			for _, c := range changes {
@@ -50,6 +54,7 @@ func TestDecide(t *testing.T) {
 		}
 	}
 	cutOff := all(storing(5*s), aged(2*s))
+	heldBack := all(storing(11*s), aged(2*s))
 	of := func(changes ...change) []change { return changes }
 
 	for name, tc := range map[string]struct {
@@ -89,7 +94,16 @@ func TestDecide(t *testing.T) {
 		"stalled again later":                {after(stalled, Backoff{Count: 1, Age: 3 * s}), of(healthy, healthy), "b", ""},
 		"the pause doubles":                  {after(stalled, Backoff{Count: 2, Age: 3 * s}), of(healthy, healthy), "", ""},
 		"a long stall overrides it":          {after(lasting(stalled, 3100*ms), Backoff{Count: 9, Age: 4 * s}), of(healthy, healthy), "b", ""},
-		"a failed attempt needs no pause":    {after(stalled, Backoff{Count: 1, Retry: true}), of(tried, healthy), "c", ""},
+		"the leader cannot send entries":     {longStalled, of(all(lagging, storing(time.Hour)), storing(time.Minute)), "c", ""},
+		"a long stall needs checks":          {longStalled, of(all(unchecked, storing(time.Hour)), healthy), "", "b"},
+		"a long stall of all disks":          {longStalled, of(all(failing, storing(time.Minute)), all(failing, storing(time.Minute))), "", ""},
+		"a long stall of two voters":         {longStalled, of(healthy), "", ""},
+		"a stall is not lost entries":        {blocked, of(all(heldBack, reaches(1)), gone), "", ""},
+		"only the leader misses a follower":  {blocked, of(all(heldBack, reaches(2)), gone), "b", ""},
+		"or the follower has only just died": {blocked, of(all(heldBack, reaches(2)), dead), "", ""},
+		"or the one that reaches it hangs":   {blocked, of(all(heldBack, reaches(2), failing), gone), "", ""},
+		"one of two silent ones is reached":  {blocked, of(all(heldBack, reaches(3)), all(heldBack, failing), gone, gone), "", ""},
+		"a stalled follower keeps the lease": {lasting(uncommitted, 11*s), of(all(aged(2*s), reaches(4)), all(storing(11*s), failing), gone, gone), "b", ""},
 		"on the side disk":                   {onSide, of(skipped, healthy), "c", ""},
 		"all logs are on side disks":         {onSide, of(skipped, skipped), "", ""},
 		"a follower has only just recovered": {onSide, of(skipped, recovered), "", ""},
@@ -138,7 +152,7 @@ func TestDecide(t *testing.T) {
 
 // A trouble for which there is no successor does not hide a less urgent trouble for which there is one.
 func TestDecideConsidersAllTroubles(t *testing.T) {
-	h := Health{Symptoms: []Symptom{{Trouble: Stalled, For: time.Minute, Limit: time.Second}, {Trouble: Uncommitted, For: time.Minute, Limit: 5 * time.Second}}}
+	h := Health{Symptoms: []Symptom{{Trouble: Stalled, For: 2 * time.Second, Limit: time.Second}, {Trouble: Uncommitted, For: time.Minute, Limit: 5 * time.Second}}}
 	for _, id := range []string{"b", "c"} {
 		h.Followers = append(h.Followers, Follower{ID: id, Responds: true, Storing: time.Minute})
 	}

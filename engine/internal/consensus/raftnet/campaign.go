@@ -143,7 +143,7 @@ func (t *Transport) RequestVote(id raft.ServerID, addr raft.ServerAddress, args 
 func (t *Transport) requestVote(id raft.ServerID, addr raft.ServerAddress, req *raft.RequestVoteRequest, resp *raft.RequestVoteResponse) error {
 	for start := time.Now(); ; {
 		sent := time.Now()
-		err := t.NetworkTransport.RequestVote(id, target(id, addr), req, resp)
+		err := t.despiteRestart(func() error { return t.NetworkTransport.RequestVote(id, target(id, addr), req, resp) })
 		if err == nil {
 			t.voteTook(req.Term, time.Since(start))
 		}

@@ -22,7 +22,8 @@
 // The other files change only how messages travel: appends have their own connections and encoding, and resume as soon as a
 // follower returns. An idle leader omits raft's empty appends (idle.go). Pre-votes are ordered so that an election has
 // one candidate (prevote.go), and the election timeout follows the disks (timeout.go). A leadership transfer prefers the
-// connection of the heartbeats to a new one (transfer.go).
+// connection of the heartbeats to a new one (transfer.go). A leader that has given up sends nothing more, even while raft's
+// main loop hangs (giveup.go).
 //
 // README.md lists what each file assumes of raft, with the tests. A new interception needs a row there.
 package raftnet

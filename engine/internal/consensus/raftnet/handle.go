@@ -118,6 +118,12 @@ func (h *Handle) lastEntry() lineage.Position {
 	return end
 }
 
+// isFollower reports whether raft runs as a follower.
+func (h *Handle) isFollower() bool {
+	r := h.Load()
+	return r != nil && r.State() == raft.Follower
+}
+
 // campaigns reports whether raft is a candidate in a term, or is storing that term as one.
 func (h *Handle) campaigns(term uint64) bool {
 	r := h.Load()

@@ -127,6 +127,10 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest) (*pipelined, error) {
 	if p.window.Acquire(p.ctx, weightOf(req)) != nil {
 		return nil, raft.ErrPipelineShutdown
 	}
+	if p.t.HasGivenUp(req.Term) {
+		p.cancel()
+		return nil, errGivenUp
+	}
 	f, end := &pipelined{start: time.Now(), req: req}, endOf(req)
 	p.t.stores.sending(p.id, req)
 	p.last, p.used = *req, f.start

@@ -120,12 +120,7 @@ func (t *Transport) requestPreVote(to raft.ServerID, addr raft.ServerAddress, re
 	if first && !t.ballot.support(round, self, false) {
 		return errYielded
 	}
-	// Idle connections to a server that has restarted are broken, and each fails one request.
-	start := time.Now()
-	err := t.NetworkTransport.RequestPreVote(to, target(to, addr), req, resp)
-	for retries := raftPool; err != nil && retries > 0 && time.Since(start) < t.leaseTime; retries-- {
-		err = t.NetworkTransport.RequestPreVote(to, target(to, addr), req, resp)
-	}
+	err := t.despiteRestart(func() error { return t.NetworkTransport.RequestPreVote(to, target(to, addr), req, resp) })
 	switch {
 	case err != nil || !first:
 	case !resp.Granted:

@@ -32,6 +32,9 @@ func (t *Transport) HasLease(term uint64) bool {
 // the nearest followers that form a majority. If neither they nor this server know of a newer term, it has no leader: every
 // majority that could have elected one includes one of them.
 func (t *Transport) Confirm(term uint64) error {
+	if t.HasGivenUp(term) {
+		return raft.ErrNotLeader
+	}
 	start := time.Now()
 	if t.pingNearest(term) && t.confirmed(term, start) {
 		return nil

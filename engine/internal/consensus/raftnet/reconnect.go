@@ -34,6 +34,9 @@ func (t *Transport) awaitFollower(id raft.ServerID, addr raft.ServerAddress, req
 	defer tick.Stop()
 	failed := time.Now()
 	for dialed, pause := failed, minRedial; t.replicates(id, req.Term) && t.lease.ackOf(id).Sent.Before(failed); {
+		if t.HasGivenUp(req.Term) {
+			return
+		}
 		if t.dial != nil && time.Since(dialed) >= pause {
 			dialed = time.Now()
 			switch err := t.redial(peernet.Peer{ID: string(id), Addr: string(addr)}); {
@@ -51,6 +54,17 @@ func (t *Transport) awaitFollower(id raft.ServerID, addr raft.ServerAddress, req
 			return
 		}
 	}
+}
+
+// despiteRestart repeats a request of an election that fails promptly. The idle connections to a server that has restarted are
+// broken, and each fails one request.
+func (t *Transport) despiteRestart(request func() error) error {
+	start := time.Now()
+	err := request()
+	for retries := raftPool; err != nil && retries > 0 && time.Since(start) < t.leaseTime; retries-- {
+		err = request()
+	}
+	return err
 }
 
 // pauseIfClosed replaces the backoff that raft skips during its shutdown. A leadership transfer that is still pending would

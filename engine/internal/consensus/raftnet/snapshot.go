@@ -48,11 +48,22 @@ func (t *Transport) rejectSnapshot(rpc raft.RPC, reason error) {
 	rpc.Respond(&raft.InstallSnapshotResponse{Term: term}, errors.Join(reason, err))
 }
 
-// InstallSnapshot implements raft.Transport. If the follower rejects the snapshot, it takes a new one for raft's next attempt.
+// InstallSnapshot implements raft.Transport.
 func (t *Transport) InstallSnapshot(
 	id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
 ) error {
 	t.pauseIfClosed()
+	if t.HasGivenUp(args.Term) {
+		*resp = raft.InstallSnapshotResponse{Term: args.Term + 1} // as in refuseAppend
+		return nil
+	}
+	return t.sendSnapshot(id, addr, args, resp, data)
+}
+
+// sendSnapshot sends a snapshot. If the follower rejects it, it takes a new one for raft's next attempt.
+func (t *Transport) sendSnapshot(
+	id raft.ServerID, addr raft.ServerAddress, args *raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse, data io.Reader,
+) error {
 	err := t.NetworkTransport.InstallSnapshot(id, target(id, addr), t.applied.StateSnapshot(args), resp, data)
 	if err != nil && t.space != nil {
 		t.space.TransferFailed()

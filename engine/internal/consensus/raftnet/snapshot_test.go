@@ -37,7 +37,7 @@ func TestOutdatedSnapshot(t *testing.T) {
 		}
 
 		go func() { b.rejectSnapshot(<-others.Consumer(), nil) }()
-		err = b.InstallSnapshot("a", "a", req, &resp, bytes.NewReader(state))
+		err = b.sendSnapshot("a", "a", req, &resp, bytes.NewReader(state))
 		if err != nil || resp.Success || b.raft.SnapshotPosition().Index != 3 {
 			t.Errorf("as the sender: %+v, %v, snapshot at %v", resp, err, b.raft.SnapshotPosition())
 		}

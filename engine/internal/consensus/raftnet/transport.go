@@ -72,6 +72,7 @@ type Transport struct {
 		leader   Claim
 		appended time.Time // when that leader last sent a commit index
 		contact  contact
+		minTerm  uint64 // this server has given up all earlier terms (giveup.go)
 	}
 }
 
@@ -86,7 +87,7 @@ type dependencies struct {
 	// following returns raft's term and the leader that it follows, or "".
 	following func() (term uint64, leader raft.ServerID)
 	stalled   func() bool     // every disk of the log hangs
-	onLeader  func()          // called when a server claims a newer term
+	onLeader  func()          // called when a server claims a newer term, or this one gives up its own
 	floor     *VoteFloor      // nil: votes are unrestricted
 	last      func() position // where raft's log ends
 	ahead     *AheadLog       // nil: entries are durable before raft sends them
@@ -120,8 +121,8 @@ type Options struct {
 	Space     SnapshotSpace    // may be nil
 	Applied   *applied.Tracker // may be nil
 	LeaseTime time.Duration
-	// Stalled reports whether every disk of the log hangs. OnLeader is called when a server claims a newer term.
-	// Neither may block.
+	// Stalled reports whether every disk of the log hangs. OnLeader is called when a server claims a newer term,
+	// or this one gives up its own. Neither may block.
 	Stalled  func() bool
 	OnLeader func()
 	// Spawn starts a goroutine, unless the caller is shutting down. Await waits for a future or for the shutdown.
@@ -332,6 +333,9 @@ func (t *Transport) Consumer() <-chan raft.RPC { return t.requests }
 // AppendEntries implements raft.Transport, for heartbeats and for appends outside a pipeline.
 func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, args *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
 	t.pauseIfClosed()
+	if t.HasGivenUp(args.Term) {
+		return refuseAppend(args, resp)
+	}
 	if isHeartbeat(args) {
 		args = t.statement().addTo(args)
 	}
@@ -346,8 +350,9 @@ func (t *Transport) AppendEntries(id raft.ServerID, addr raft.ServerAddress, arg
 	if isHeartbeat(args) {
 		t.idle.take(id, args, resp, sent)
 	}
-	if isHeartbeat(args) && resp.Term > args.Term {
-		return errSuperseded // raft ignores the term in a heartbeat's response, and would keep leading for as long as its appends do not arrive
+	if resp.Term > args.Term {
+		t.GiveUp(args.Term)
+		return refuseAppend(args, resp)
 	}
 	if !resp.Success {
 		return nil

@@ -350,17 +350,6 @@ func TestFormerLeaderBlocksNoElection(t *testing.T) {
 	})
 }
 
-// A heartbeat must fail if its response has a newer term, because raft counts every response to a heartbeat as support.
-func TestHeartbeatFailsInOldTerm(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		b, others, _ := newElector(t, time.Hour)
-		go func() { rpc := <-others.Consumer(); rpc.Respond(&raft.AppendEntriesResponse{Term: 3}, nil) }()
-		if err := b.AppendEntries("a", "a", &raft.AppendEntriesRequest{RPCHeader: b.header(), Term: 2}, new(raft.AppendEntriesResponse)); !errors.Is(err, errSuperseded) {
-			t.Errorf("got %v", err)
-		}
-	})
-}
-
 func TestAbstain(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		b, others, _ := newElector(t, time.Second)

@@ -274,7 +274,8 @@ func TestNoReadAfterVote(t *testing.T) {
 func TestDefaultReadsAreConfirmed(t *testing.T) {
 	to := raft.Server{ID: "b", Address: "b"}
 	for name, give := range map[string]func(*testLeader){
-		"every disk hangs":    func(l *testLeader) { l.forceTransfer(to) },
+		"every disk hangs":    func(l *testLeader) { l.forceTransfer(l.raft.CurrentTerm(), to) },
+		"nothing commits":     func(l *testLeader) { l.giveUp(l.raft.CurrentTerm(), to) },
 		"an orderly transfer": func(l *testLeader) { _ = l.handOver(context.Background(), l.raft.CurrentTerm(), to, Transfer{}) },
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -328,6 +329,22 @@ func TestDeposedWhileHung(t *testing.T) {
 		l.trans.Observe(raft.RPC{Command: &raft.AppendEntriesRequest{RPCHeader: raftnettest.Header("b"), Term: l.raft.CurrentTerm() + 1}})
 		if l.leads() || l.raft.State() != raft.Leader {
 			t.Errorf("the partition leads: %v; raft is the %v", l.leads(), l.raft.State())
+		}
+	})
+}
+
+// A forced transfer ends the term even if the successor never starts its election. Requests then wait for another leader.
+func TestForcedTransferIsFinal(t *testing.T) {
+	bubble(t, func(t *testing.T, l *testLeader) {
+		l.elect()
+		l.holdBack(func(c any) bool { return isAppend(c) || isTimeoutNow(c) }) // raft cannot learn of the end
+		time.Sleep(ledLease / 2)
+		l.Spawn(func() { l.forceTransfer(l.raft.CurrentTerm(), raft.Server{ID: "b", Address: "b"}) })
+		time.Sleep(transferTimeout)
+		synctest.Wait()
+		l.refreshLeader()
+		if info := l.LeaderInfo(); l.leads() || info.Self || info.Addr != "" || l.raft.State() != raft.Leader {
+			t.Errorf("the partition leads: %v; the leader is %q; raft is the %v", l.leads(), info.Addr, l.raft.State())
 		}
 	})
 }

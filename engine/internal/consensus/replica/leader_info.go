@@ -82,7 +82,7 @@ func (r *Replica) refreshLeader() {
 	r.leaderInfo.mu.Lock()
 	defer r.leaderInfo.mu.Unlock()
 	old := r.leaderInfo.Load()
-	state := r.raft.State()
+	state := r.state(r.raft)
 	quarantined := r.quarantined.Load() != nil
 	if quarantined {
 		state = raft.Shutdown
@@ -194,11 +194,11 @@ func (r *Replica) leads() bool {
 	return rf != nil && r.state(rf) == raft.Leader
 }
 
-// state returns raft's state. A leader whose main loop hangs does not notice the leader of a newer term, and counts as a
-// follower.
+// state returns raft's state. A leader that has given up counts as a follower, although raft cannot step down while its main
+// loop hangs.
 func (r *Replica) state(rf *raft.Raft) raft.RaftState {
 	s := rf.State()
-	if s == raft.Leader && r.trans.Leader().Term > rf.CurrentTerm() {
+	if s == raft.Leader && r.trans.HasGivenUp(rf.CurrentTerm()) {
 		return raft.Follower
 	}
 	return s

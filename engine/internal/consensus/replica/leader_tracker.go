@@ -33,7 +33,7 @@ func (c *leaderTracker) init(leaderOf func(term uint64) feature.Leader) {
 // Load returns the LeaderInfo. It does not block.
 func (c *leaderTracker) Load() *LeaderInfo { return c.latest.Load() }
 
-// wakeWatcher requests a refresh. The transport calls it when a server claims a newer term.
+// wakeWatcher requests a refresh. The transport calls it when a server claims a newer term, or this one gives up its own.
 func (c *leaderTracker) wakeWatcher() {
 	select {
 	case c.claimed <- struct{}{}:

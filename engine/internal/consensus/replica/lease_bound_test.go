@@ -23,9 +23,6 @@ func TestLeaseIsBounded(t *testing.T) {
 		if !l.leads() {
 			t.Fatal("raft stepped down before its own lease expired")
 		}
-		if _, err := l.sessions.Renew(t.Context(), "unknown"); !errors.Is(err, contract.ErrNoLeader) {
-			t.Errorf("a renewal without the lease: %v", err)
-		}
 		read := l.read(contract.Default)
 		if answered(read) {
 			t.Fatal("a default read was served after the lease expired")
@@ -34,6 +31,12 @@ func TestLeaseIsBounded(t *testing.T) {
 		l.release()
 		if !<-read {
 			t.Error("the read failed although a majority confirmed the leader")
+		}
+
+		l.holdBack(isAppend)
+		time.Sleep(500 * time.Millisecond)
+		if _, err := l.sessions.Renew(t.Context(), "unknown"); !errors.Is(err, contract.ErrNoLeader) { // waits until raft steps down
+			t.Errorf("a renewal without the lease: %v", err)
 		}
 	})
 }

@@ -25,14 +25,16 @@ import (
 //     b. It waits until the successor has the whole log.
 //     c. It stops using its lease for reads.
 //     d. Raft tells the successor to start an election.
-//  5. A leader that cannot commit forces the election without waiting for the log (force). That cancels step 4.
+//  5. A leader that cannot commit gives up its term, and forces the election without waiting for the log (force). That
+//     cancels step 4.
 //
 // placement.Health.Decide ranks the followers for step 2. A caller that must act once the successor is known, and before it
 // takes over, passes a function as Transfer.Prepare.
 //
 // The successor's higher term deposes this server. watchLeader then publishes a new LeaderInfo, and waiting requests are sent to
-// the new leader. If the transfer fails, this server accepts writes again, but a lease that it gave up stays unused
-// in this term. A caller receives the error, while a trouble that persists leads back to step 2.
+// the new leader. If an orderly transfer fails, this server accepts writes again, but a lease that it gave up stays unused
+// in this term. A caller receives the error, while a trouble that persists leads back to step 2. A forced transfer is not
+// repeated: if the successor loses, the followers hear no more of this server, and elect a leader as after a crash.
 
 const (
 	// transferStep limits each wait of a transfer.
@@ -92,7 +94,7 @@ func (w *watchdog) seekSuccessor(now time.Time) {
 	if w.preempt != nil { // only a forced transfer may interrupt an orderly one
 		symptoms = slices.DeleteFunc(symptoms, func(s placement.Symptom) bool { return !s.Trouble.Forced() })
 	}
-	if len(symptoms) == 0 || now.Before(w.forcedUntil) {
+	if len(symptoms) == 0 || w.forced {
 		return
 	}
 	if now.Sub(w.triedAt) >= retryAllAfter {
@@ -207,76 +209,53 @@ func (r *Replica) handOver(ctx context.Context, term uint64, to raft.Server, t T
 
 // Step 5 is the forced transfer, for a leader whose disks are all stalled or whose entries do not reach the followers.
 
-// force starts a transfer that needs neither this server's disks nor the replication of its entries. Its calls may block for
-// long, so the next follower is tried after a fixed time.
+// force starts a transfer that needs neither this server's disks nor the replication of its entries.
 func (w *watchdog) force(now time.Time, to raft.Server, v placement.Verdict) {
-	r := w.r
+	r, term := w.r, w.term
+	w.forced = true
 	if w.preempt != nil {
 		w.preempt(errPreempted)
 	}
-	election := nextCandidateAfter + electionTrips*r.QuorumRoundTrip()
-	election += 3 * w.checks[to.ID].result.Took() // two votes and an append
 	if v.Trouble == placement.Stalled {
 		r.log.Warn("all disks of the log are stalled: transferring leadership to another server", "to", to.ID, "because", v.Why)
-		r.Spawn(func() { r.forceTransfer(to) })
-	} else {
-		// Raft's transfer would wait for the follower to catch up. This server has the longest log, so it would win any
-		// election in which it took part.
-		r.log.Warn("the followers respond but do not acknowledge entries: stepping down. Check the network from this server, such as its MTU",
-			"to", to.ID, "because", v.Why)
-		r.troubles.steppedDownAt.Store(new(now))
-		r.trans.Abstain(r.uncommittedLimit())
-		election += r.opts.Timing.HeartbeatTimeout / 5 // the longest pause between heartbeats
-		r.Spawn(func() { r.forceElectionBetweenHeartbeats(to) })
+		r.Spawn(func() { r.forceTransfer(term, to) })
+		return
 	}
-	w.forcedUntil = now.Add(election)
-	w.triedAt = w.forcedUntil
+	// Raft's transfer would wait for the follower to catch up. This server has the longest log, so it would win any
+	// election in which it took part.
+	r.log.Warn("the followers respond but do not acknowledge entries: stepping down. Check the network from this server, such as its MTU",
+		"to", to.ID, "because", v.Why)
+	r.troubles.steppedDownAt.Store(new(now))
+	r.trans.Abstain(r.uncommittedLimit())
+	r.Spawn(func() { r.giveUp(term, to) })
 }
 
 // forceTransfer makes a follower start an election immediately.
 //
 // It requests a transfer from raft, which then accepts no more entries that other servers might receive and the next leader
-// lack. But raft's main loop may hang too, as in a membership change, so it falls back to forceElection.
-func (r *Replica) forceTransfer(to raft.Server) {
+// lack. But raft's main loop may hang too, as in a membership change, so it gives up after transferTimeout.
+func (r *Replica) forceTransfer(term uint64, to raft.Server) {
 	r.leaderInfo.confirmReads()
-	done := make(chan error, 1) // buffered: the caller may be gone
-	started := r.Spawn(func() {
-		future := r.raft.LeadershipTransferToServer(to.ID, to.Address)
-		done <- r.Wait(future)
-	})
-	if !started {
+	ctx, cancel := context.WithTimeout(r.ctx, transferTimeout) // raft also blocks while it persists the next leader's term
+	defer cancel()
+	err := r.waitFor(ctx, func() raft.Future { return r.raft.LeadershipTransferToServer(to.ID, to.Address) }, func() {})
+	if err != nil && ctx.Err() == nil {
+		r.log.Warn("raft did not transfer leadership: telling the server to start an election", "to", to.ID, "error", err)
+	}
+	r.giveUp(term, to)
+}
+
+// giveUp ends this server's leadership of a term, and tells a follower, through the transport, to start an election. Its vote
+// request is marked as a transfer, so the others need not wait for this leader's lease. Waiting clients have had no response,
+// and retry with the new leader.
+func (r *Replica) giveUp(term uint64, to raft.Server) {
+	if !r.leads() || r.raft.CurrentTerm() != term {
 		return
 	}
-	select {
-	case err := <-done:
-		if err != nil {
-			r.log.Warn("raft did not transfer leadership: telling the server to start an election", "to", to.ID, "error", err)
-		}
-	case <-time.After(transferTimeout): // raft also blocks while it persists the next leader's term
-	}
-	if r.leads() {
-		r.forceElection(to)
-	}
-}
-
-// forceElection tells a follower, through the transport, to start an election. Its vote request is marked as a transfer, so
-// the others grant it although they receive this leader's heartbeats. Waiting clients have had no response, and retry with
-// the new leader.
-func (r *Replica) forceElection(to raft.Server) {
 	r.leaderInfo.confirmReads()
+	r.trans.GiveUp(term)
 	if err := r.trans.ForceElection(to); err != nil {
-		r.log.Warn("the server did not become the leader", "to", to.ID, "error", err)
-	}
-}
-
-// forceElectionBetweenHeartbeats calls forceElection once a heartbeat has returned, so that the request finds its
-// connection idle. A path that drops large packets may not let the handshake of a new connection pass.
-func (r *Replica) forceElectionBetweenHeartbeats(to raft.Server) {
-	term := r.raft.CurrentTerm()
-	before := r.trans.Ack(to.ID).Sent
-	poll(r.ctx, func() bool { return r.trans.Ack(to.ID).Sent.After(before) })
-	if r.leads() && r.raft.CurrentTerm() == term {
-		r.forceElection(to)
+		r.log.Warn("the server did not start an election: the followers will elect a leader after their timeout", "to", to.ID, "error", err)
 	}
 }
 

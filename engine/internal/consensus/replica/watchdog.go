@@ -17,11 +17,6 @@ import (
 const (
 	// watchdogTick is the interval between inspections while the watchdog is armed.
 	watchdogTick = 20 * time.Millisecond
-	// nextCandidateAfter is when another follower is tried, if the previous one was not elected. The time for its election
-	// is added.
-	nextCandidateAfter = 300 * time.Millisecond
-	// electionTrips is how many round trips an election may take, including a handshake.
-	electionTrips = 6
 	// retryAllAfter is when followers that were not elected are tried again.
 	retryAllAfter = 2 * time.Second
 	// stayLogInterval limits how often a leader logs that it has no healthier successor.
@@ -68,14 +63,14 @@ func (r *Replica) armWatchdog() {
 
 // tenure is what the watchdog knows about the term that this server leads.
 type tenure struct {
-	term        uint64
-	spells      map[placement.Trouble]spell
-	checks      map[raft.ServerID]checked
-	tried       []raft.ServerID
-	triedAt     time.Time // when the last attempt was over, or will be
-	forcedUntil time.Time // until when the target of a forced transfer may still be elected
-	shortSince  time.Time // since when no majority has had space for new data, or zero
-	awaitsDisk  bool      // a call of the log was in progress at the last inspection
+	term       uint64
+	spells     map[placement.Trouble]spell
+	checks     map[raft.ServerID]checked
+	tried      []raft.ServerID
+	triedAt    time.Time // when the last attempt started or ended
+	forced     bool      // a forced transfer has started, which ends the term
+	shortSince time.Time // since when no majority has had space for new data, or zero
+	awaitsDisk bool      // a call of the log was in progress at the last inspection
 }
 
 func newWatchdog(r *Replica) *watchdog {
@@ -184,10 +179,7 @@ func (w *watchdog) recordAttempt(now time.Time, to raft.Server, t placement.Trou
 	if now.Sub(a.at) >= placement.ForgetTroubleAfter {
 		a = attempts{}
 	}
-	if a.term != w.term || !t.Forced() {
-		a.count++
-	}
-	w.attempts[t] = attempts{count: a.count, at: now, term: w.term}
+	w.attempts[t] = attempts{count: a.count + 1, at: now}
 	w.tried = append(w.tried, to.ID)
 	w.triedAt = now
 }

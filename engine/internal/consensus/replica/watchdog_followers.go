@@ -68,6 +68,7 @@ func (w *watchdog) followers(now time.Time, voters []raft.Server) []placement.Fo
 		f := placement.Follower{
 			ID:        string(s.ID),
 			Responds:  now.Sub(ack.Sent) < maxSuccessorSilence,
+			Silence:   now.Sub(ack.Sent),
 			Connected: w.r.opts.Endpoint.Link(string(s.ID)).Connected,
 			Last:      ack.Last,
 			Complete:  ack.Last >= commit,

@@ -32,7 +32,6 @@ type spell struct {
 type attempts struct {
 	count int
 	at    time.Time
-	term  uint64
 }
 
 // symptoms returns the reasons that this server has to stop leading, the most urgent first.
@@ -43,7 +42,7 @@ func (w *watchdog) symptoms(now time.Time) (all []placement.Symptom) {
 			return
 		}
 		if a := w.attempts[s.Trouble]; now.Sub(a.at) < placement.ForgetTroubleAfter {
-			s.Backoff = placement.Backoff{Count: a.count, Age: now.Sub(a.at), Retry: a.term == w.term}
+			s.Backoff = placement.Backoff{Count: a.count, Age: now.Sub(a.at)}
 		}
 		s.CheckTime = w.checkTime()
 		all = append(all, s)
@@ -57,7 +56,7 @@ func (w *watchdog) symptoms(now time.Time) (all []placement.Symptom) {
 	add(placement.Symptom{Trouble: placement.Stalled, For: facts.Wait, Limit: facts.WaitLimit})
 
 	uncommitted := r.uncommittedFor()
-	add(placement.Symptom{Trouble: placement.Uncommitted, For: uncommitted, Limit: r.uncommittedLimit()})
+	add(placement.Symptom{Trouble: placement.Uncommitted, For: uncommitted, Limit: r.uncommittedLimit(), Blocked: store.Blocked})
 
 	if q := w.request; q != nil {
 		add(placement.Symptom{Trouble: placement.Requested, For: now.Sub(q.accepted), Commit: q.commit, Cause: q.Why, To: q.To})

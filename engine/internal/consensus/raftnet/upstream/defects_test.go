@@ -57,6 +57,27 @@ func TestDefectHeartbeatIgnoresNewerTerm(t *testing.T) {
 	})
 }
 
+// A leader should stop its heartbeats when it steps down, and not only after it has stored the newer term.
+func TestDefectFormerLeaderSendsHeartbeats(t *testing.T) {
+	run(t, func(t *testing.T, s *server) {
+		s.lead()
+		s.stall("CurrentTerm=3")
+		req := vote("a", 3)
+		req.LeadershipTransfer = true
+		s.send(req)
+		advance(timeout)
+		var sent record[bool]
+		s.peers.heartbeats.each(func() error {
+			sent.add(true)
+			return nil
+		})
+		advance(timeout)
+		if n := len(sent.take()); s.State() != raft.Follower || n == 0 {
+			t.Errorf("b is a %v, and has sent %d heartbeats", s.State(), n)
+		}
+	})
+}
+
 // A term should never decrease, but the heartbeat handler and the main loop write it concurrently.
 func TestDefectHeartbeatLowersTerm(t *testing.T) {
 	run(t, func(t *testing.T, s *server) {

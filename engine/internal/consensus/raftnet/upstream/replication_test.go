@@ -340,3 +340,30 @@ func TestLeaderAppliesSubmittedBuffer(t *testing.T) {
 		}
 	})
 }
+
+func TestNewerTermEndsReplication(t *testing.T) {
+	run(t, func(t *testing.T, s *server) {
+		s.lead()
+		s.peers.preVotes.each(fail)
+		release := s.stall("store")
+		s.propose()
+		s.peers.appends.set(func(_ raft.ServerID, _ *raft.AppendEntriesRequest, resp *raft.AppendEntriesResponse) error {
+			*resp = raft.AppendEntriesResponse{Term: 3}
+			return nil
+		})
+		advance(timeout)
+		var sent record[bool]
+		count := func() error {
+			sent.add(true)
+			return nil
+		}
+		s.peers.appends.each(count)
+		s.peers.heartbeats.each(count)
+		advance(timeout)
+		expect(t, "requests while the main loop waits", &sent)
+		release()
+		if s.State() != raft.Follower || s.CurrentTerm() != 2 {
+			t.Errorf("b is a %v in term %d", s.State(), s.CurrentTerm())
+		}
+	})
+}
