@@ -90,8 +90,12 @@ func (c Cell) Meaningful() bool {
 }
 
 // redundant halves the cells of the files that no backend reads. Each still has every pair of a role, a backend and a mode.
-// Without failover, it keeps only the faults of the whole disk, because damage does not depend on a side disk.
+// Without failover, it keeps only the faults of the whole disk, because damage does not depend on a side disk. A peer that
+// returns late meets something new only if the fault blocks a log.
 func (c Cell) redundant() bool {
+	if c.PeerReturns {
+		return !c.Fault.Blocks()
+	}
 	if c.Mode == options.Disabled {
 		return c.Fault.Damages() || c.PeerDamaged
 	}

@@ -12,7 +12,7 @@
 // Each cell is a schedule for three servers with default raft timing. Its name has six parts: the fault, the place, the
 // situation, the role, the backend and the failover mode.
 //
-//	make testbaddisk                               # all 3,000 cells, at about a second of CPU time each
+//	make testbaddisk                               # all 3,300 cells, at about a second of CPU time each
 //	make testbaddisk CELLS=truncated/journal       # a pattern for each part, as for go test -run
 //	HOLDFAST_SWEEP=all HOLDFAST_FAULT_TRACE=debug go test ./test/sim -v -run TestDiskSweep/stall/data-disk/all-up/leader/wal/side-disk
 //
@@ -30,8 +30,8 @@
 //
 // It also draws one schedule for each second event, except for copies and changes of members. There, a rolling restart is an
 // upgrade from the latest release, which the simulator cannot run. CELLS=full/data-disk/rolling-restart/during/3 selects by
-// fault, disk, event, moment and number of servers. Before the faults end, these schedules require a write only after a failure
-// or partition of peers.
+// fault, disk, event, moment and number of servers, and a sixth part by failover mode. Before the faults end, these schedules
+// require a write only after a failure or partition of peers.
 package baddisk
 
 import (
@@ -195,6 +195,8 @@ type Situation struct {
 	PeerDown bool
 	// PeerBehind starts it again once the fault has begun. It then needs a snapshot.
 	PeerBehind bool
+	// PeerReturns starts it again once the fault has outlasted storage.max_sync_duration. It then lacks only entries.
+	PeerReturns bool
 	// PeerDamaged flips a bit in another entry of the peer's log.
 	PeerDamaged bool
 	// Failover stalls the victim's data disk from before the fault until some seconds into it.
@@ -208,6 +210,7 @@ var Situations = []Situation{
 	{Name: "all-up"},
 	{Name: "peer-down", PeerDown: true},
 	{Name: "peer-behind", PeerDown: true, PeerBehind: true},
+	{Name: "peer-returns", PeerDown: true, PeerReturns: true},
 	{Name: "peer-damaged", PeerDamaged: true},
 	{Name: "failover", Failover: true},
 	{Name: "power-cut", PeerDown: true, PowerCut: true},

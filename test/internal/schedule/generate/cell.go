@@ -58,7 +58,10 @@ func Cell(cell baddisk.Cell) schedule.Schedule {
 		c.cutPower()
 	} else {
 		c.damageFiles()
-		if c.PeerBehind {
+		if c.PeerReturns {
+			c.wait(beyondMaxSync)
+		}
+		if c.PeerBehind || c.PeerReturns {
 			c.do(schedule.Start, peer)
 		}
 		c.wait(beyondOutage)
@@ -153,7 +156,7 @@ func (c *cellScript) cutPower() {
 // faultTime is how long the fault goes on after it has been noticed. An outage must not end merely because the fault does.
 func (c *cellScript) faultTime() time.Duration {
 	switch {
-	case c.Fault.Blocks() && c.Disk == baddisk.Data && !c.PowerCut && !c.Failover:
+	case c.Fault.Blocks() && c.Disk == baddisk.Data && !c.PowerCut && !c.Failover && !c.PeerReturns:
 		return beyondMaxSync
 	case c.Fault.Damages() && (!c.PeerDown || c.PeerBehind || c.PowerCut) && !c.NeedsOperator(): // all are up, and damage does not end
 		return 0

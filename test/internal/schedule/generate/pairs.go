@@ -11,6 +11,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
@@ -33,11 +34,17 @@ type Pair struct {
 	Second  Second
 	Moment  Moment
 	Servers int
+	// NoSide means that the servers have no side disks.
+	NoSide bool
 }
 
-// String returns FAULT/DISK/EVENT/MOMENT/SERVERS, so that -run can select by each part.
+// String returns FAULT/DISK/EVENT/MOMENT/SERVERS/MODE, so that -run can select by each part.
 func (p Pair) String() string {
-	return fmt.Sprintf("%s/%s-disk/%s/%s/%d", p.Fault, p.Disk, p.Second, p.Moment, p.Servers)
+	mode := options.SideDisk
+	if p.NoSide {
+		mode = options.Disabled
+	}
+	return fmt.Sprintf("%s/%s-disk/%s/%s/%d/%s", p.Fault, p.Disk, p.Second, p.Moment, p.Servers, mode)
 }
 
 // Pairs returns every combination. A damaged log needs three servers, because fewer may need an operator to repair it.
@@ -46,14 +53,15 @@ func Pairs() (all []Pair) {
 		for _, servers := range seconds[second].servers {
 			for _, moment := range []Moment{Before, During, LongAfter} {
 				for _, fault := range baddisk.DiskFaults {
-					all = append(all, Pair{fault, baddisk.Data, second, moment, servers})
-					all = append(all, Pair{fault, baddisk.Side, second, moment, servers})
+					all = append(all, Pair{fault, baddisk.Data, second, moment, servers, false})
+					all = append(all, Pair{fault, baddisk.Data, second, moment, servers, true})
+					all = append(all, Pair{fault, baddisk.Side, second, moment, servers, false})
 				}
 				if servers < minServers {
 					continue
 				}
 				for _, fault := range baddisk.FileFaults {
-					all = append(all, Pair{fault, baddisk.Data, second, moment, servers})
+					all = append(all, Pair{fault, baddisk.Data, second, moment, servers, false})
 				}
 			}
 		}
@@ -69,8 +77,7 @@ type pairScript struct {
 	seed             uint64
 }
 
-// Paired returns the schedule of a pair. Its name decides the leader, the backend, which server has which size of disk, and
-// whether the servers have side disks.
+// Paired returns the schedule of a pair. Its name decides the leader, the backend, and which server has which size of disk.
 func Paired(p Pair) schedule.Schedule {
 	s := &pairScript{Pair: p, seed: uint64(crc32.ChecksumIEEE([]byte(p.String())))}
 	s.castServers()
@@ -112,7 +119,7 @@ func (s *pairScript) castServers() {
 		Servers:        s.Servers,
 		Backend:        chance.Pick(rnd, baddisk.WAL, baddisk.BoltDB),
 		DiskGiB:        chance.Shuffled(rnd, []int{1, 2, 4, 8, 16}),
-		Side:           true,
+		Side:           !s.NoSide,
 		Locate:         true,
 		TrailingLogs:   2,
 		QuickAutopilot: true,
@@ -121,11 +128,14 @@ func (s *pairScript) castServers() {
 		s.Cluster.Scrub = cellScrub
 	} else {
 		s.Cluster.NoSettings = true
-		s.Cluster.Side = s.Disk == baddisk.Side || s.seed%3 != 0
 	}
 	s.peers = names{peer, "other-peer"}[:s.Servers/2]
 	s.witnesses = names{witness, "other-witness"}[:(s.Servers-1)/2]
-	s.do(schedule.Cast, chance.Shuffled(rnd, s.everyone())...)
+	order := chance.Shuffled(rnd, s.everyone())
+	if seconds[s.Second].victimLeads {
+		order = slices.Concat(names{victim}, without(order, victim))
+	}
+	s.do(schedule.Cast, order...)
 }
 
 func (s *pairScript) everyone() names { return slices.Concat(s.peers, names{victim}, s.witnesses) }

@@ -177,7 +177,7 @@ func (r *randomScript) halt(server string) {
 // arbitrary places, two servers may need an operator.
 func (r *randomScript) damageServer() {
 	r.do(schedule.Cast, chance.Pick(r.rnd, names{victim, peer}, names{victim, peer}, names{peer, victim}, names{witness, peer, victim})...)
-	situations := slices.DeleteFunc(slices.Clone(baddisk.Situations), func(s baddisk.Situation) bool { return s.PeerDamaged })
+	situations := slices.DeleteFunc(slices.Clone(baddisk.Situations), func(s baddisk.Situation) bool { return s.PeerDamaged || s.PeerReturns })
 	situation := chance.Pick(r.rnd, situations...)
 	if situation.PeerDown {
 		r.add(r.plain(r.anyOutage(), peer))

@@ -23,8 +23,12 @@ var seconds = map[Second]struct {
 	servers                []int // the sizes of cluster in which it can occur; five servers leave no spare machine
 	prepare, begin, finish func(*pairScript)
 	needsVote              bool // the victim keeps running, and every majority includes it
+	victimLeads            bool // otherwise the name of the pair decides who leads
 }{
 	"peer-fails":            {servers: []int{2, 3, 5}, begin: (*pairScript).killPeers, needsVote: true},
+	"peer-returns":          {servers: []int{3, 5}, prepare: (*pairScript).killPeers, begin: (*pairScript).startPeers, victimLeads: true},
+	"peer-returns-behind":   {servers: []int{3, 5}, prepare: (*pairScript).outrunPeers, begin: (*pairScript).startPeers, victimLeads: true},
+	"peer-returns-unseen":   {servers: []int{3, 5}, prepare: (*pairScript).hidePeers, begin: (*pairScript).startPeers, victimLeads: true},
 	"witness-returns-late":  {servers: []int{3, 5}, prepare: (*pairScript).killPeers, begin: (*pairScript).returnLate},
 	"peer-needs-snapshot":   {servers: []int{3, 5}, prepare: leaveBehind(peer), begin: (*pairScript).reconnect},
 	"victim-needs-snapshot": {servers: []int{3, 5}, prepare: leaveBehind(victim), begin: (*pairScript).reconnect},
@@ -39,6 +43,21 @@ var seconds = map[Second]struct {
 func (s *pairScript) spare() string { return schedule.ServerNames[s.Servers] }
 
 func (s *pairScript) killPeers() { s.do(schedule.Kill, s.peers...) }
+
+func (s *pairScript) startPeers() { s.do(schedule.Start, s.peers...) }
+
+// outrunPeers makes the peers need a snapshot when they return.
+func (s *pairScript) outrunPeers() {
+	s.killPeers()
+	s.wait(beyondOutage)
+	s.do(schedule.Snapshot)
+}
+
+// hidePeers lets the peers reach only the witnesses when they return.
+func (s *pairScript) hidePeers() {
+	s.killPeers()
+	s.add(event{Verb: schedule.Cut, On: s.peers, To: names{victim}})
+}
 
 func (s *pairScript) addSpare() { s.do(schedule.Add, s.spare()) }
 
