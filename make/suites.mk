@@ -248,8 +248,8 @@ endif
 .PHONY: testoperations
 testoperations: export HOLDFAST_RELEASED_BINARY = $(LATEST_RELEASE)
 # A sequence mostly waits for timers. Its processes need a fifth of a CPU, and elect no leader if they get much less.
-testoperations: build $(BIN)/testreport $(LATEST_RELEASE) ## as root: Consul and Holdfast go through the same restarts, replacements and rebuilds (SEQUENCES=12, SEQUENCE='seed: wipe s1')
-	@$(call on_path,FIND_CONSUL) HOLDFAST_TEST_CONSUL=1 HOLDFAST_FAULT_LOGS=$(BIN) \
+testoperations: build $(BIN)/testreport $(LATEST_RELEASE) ## as root: Holdfast, its latest release and Consul go through the same outages, replacements and rebuilds (CONSUL=0, SEQUENCES=12, SEQUENCE='seed: wipe s1')
+	@$(if $(filter 0,$(CONSUL)),HOLDFAST_TEST_CONSUL=,$(call on_path,FIND_CONSUL) HOLDFAST_TEST_CONSUL=1) HOLDFAST_FAULT_LOGS=$(BIN) \
 	  $(TEST) -count=1 -timeout 2h ./test/operations -side-by-side $(JOBS) -sequence '$(SEQUENCE)' $(if $(SEQUENCES),-sequences $(SEQUENCES)) | $(REPORT)
 
 .PHONY: testdocs

@@ -30,7 +30,7 @@ func (l Layout) otherServers(n Node) []Node {
 	return slices.DeleteFunc(slices.Clone(l.Servers), func(other Node) bool { return other.Name == n.Name })
 }
 
-// Config returns the configuration file of a node, for both programs. Its paths are relative to the node's directory, and
+// Config returns the configuration file of a node, for all programs. Its paths are relative to the node's directory, and
 // its keys are those that Consul has accepted since 1.7.
 func (l Layout) Config(n Node, address string, retryJoin []string) map[string]any {
 	config := map[string]any{
@@ -42,7 +42,9 @@ func (l Layout) Config(n Node, address string, retryJoin []string) map[string]an
 		// These only shorten the waits. The multiplier is Holdfast's default, and what Consul advises for production.
 		"retry_interval": "3s",
 		"performance":    map[string]int{"raft_multiplier": 1},
-		"autopilot":      map[string]string{"server_stabilization_time": "3s"},
+	}
+	if !l.sequence.rebootsSlowly() { // a script must not proceed during this wait, so it keeps its length then
+		config["autopilot"] = map[string]string{"server_stabilization_time": "3s"}
 	}
 	if len(retryJoin) > 0 {
 		config["retry_join"] = retryJoin
@@ -78,12 +80,12 @@ func (l Layout) Config(n Node, address string, retryJoin []string) map[string]an
 }
 
 // Ports returns the ports at which a node's firewall admits other machines: those that Consul documents for its agents
-// among themselves. A client node of Holdfast 0.5.0 needs port 8300 instead, and keeps it after an upgrade.
-func (n Node) Ports(holdfast bool) (tcp, udp []uint16) {
+// among themselves. A client node that has started on Holdfast 0.5.0 or earlier needs port 8300 instead.
+func (n Node) Ports(startedEarly bool) (tcp, udp []uint16) {
 	switch {
 	case n.Server:
 		return []uint16{8300, 8301, 8302}, []uint16{8301, 8302}
-	case holdfast && (n.Old || n.Upgraded):
+	case startedEarly:
 		return []uint16{8300}, []uint16{8300}
 	}
 	return []uint16{8301}, []uint16{8301}

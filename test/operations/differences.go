@@ -20,7 +20,7 @@ const (
 	ForceLeave
 )
 
-// A Difference is a case in which Consul may recover unaided, and Holdfast needs an operator.
+// A Difference is a case in which Consul or an earlier release may recover unaided, and Holdfast needs an operator.
 type Difference struct {
 	// Row is the first column of its row in docs/reference/consul-differences.md.
 	Row    string
@@ -50,17 +50,20 @@ var differences = []Difference{
 	{
 		Row:     "All servers are rebuilt while client nodes of 0.5.0 or earlier run",
 		Remedy:  RestartClients,
-		applies: func(l Layout, step Step) bool { return step.Verb == Rebuild && l.sequence.OldClients },
+		applies: func(l Layout, step Step) bool { return step.Verb == Rebuild && l.sequence.earlyClients() },
 	},
 	{
 		Row:    "A client node of 0.5.0 or earlier starts while all servers in its `retry_join` are down",
 		Remedy: ListAllServers,
 		applies: func(l Layout, step Step) bool {
 			listed := l.listed(l.Node(step.Node))
-			return l.sequence.OldClients && len(listed) == 1 && listed[0].Name == step.Without
+			return l.sequence.earlyClients() && len(listed) == 1 && listed[0].Name == step.Without
 		},
 	},
 }
+
+// earlyClients reports whether the client nodes stay on 0.5.0 or earlier.
+func (s Sequence) earlyClients() bool { return s.OldClients && s.EarlyRelease }
 
 // Remedies returns those of the documented differences that apply to a step.
 func (l Layout) Remedies(step Step) (remedies []Remedy) {

@@ -11,6 +11,7 @@ import (
 const (
 	minServers = 3
 	maxServers = 5
+	zoneCount  = 3
 )
 
 // A Node is a server, named s1, s2 and so on, or one of the client nodes c1 and c2.
@@ -83,6 +84,14 @@ func (l Layout) Node(name string) Node {
 	return Node{}
 }
 
+// zones returns the servers of each zone. They are spread evenly.
+func (l Layout) zones() (zones [zoneCount][]Node) {
+	for i, n := range l.Servers {
+		zones[i%zoneCount] = append(zones[i%zoneCount], n)
+	}
+	return zones
+}
+
 // After returns the layout that a step leads to.
 func (l Layout) After(step Step) Layout {
 	l.Servers = slices.Clone(l.Servers)
@@ -109,8 +118,8 @@ func (l Layout) After(step Step) Layout {
 	return l
 }
 
-// possible returns the steps that can follow. The latest release cannot be fixed any more, so until the upgrade they only
-// restart and move its servers. The seed is never removed, because a rebuild needs it.
+// possible returns the steps that can follow, without their durations. The latest release cannot be fixed any more, so until
+// the upgrade they only restart and move its servers. The seed is never removed, because a rebuild needs it.
 func (l Layout) possible() []Step {
 	if l.Servers[0].Old {
 		steps := []Step{{Verb: Upgrade}}
@@ -119,7 +128,7 @@ func (l Layout) possible() []Step {
 		}
 		return steps
 	}
-	steps := []Step{{Verb: Rebuild}}
+	steps := []Step{{Verb: Rebuild}, {Verb: Blackout}}
 	on := func(node string, verbs ...Verb) {
 		for _, verb := range verbs {
 			steps = append(steps, Step{Verb: verb, Node: node})
@@ -128,9 +137,12 @@ func (l Layout) possible() []Step {
 	if len(l.Servers) < maxServers {
 		on("", Add, Join)
 	}
-	on(Leader, Restart, Kill, Pause, Leave)
+	if len(l.Servers)%2 == 1 { // one zone would have half of four servers
+		on("", Zones)
+	}
+	on(Leader, Restart, Kill, Pause, Leave, Cut)
 	for _, n := range l.Servers {
-		on(n.Name, Restart, Kill, Pause, Leave, Move, Wipe)
+		on(n.Name, Restart, Kill, Pause, Leave, Move, Wipe, Cut)
 		switch {
 		case n.Seed:
 			steps = append(steps, Step{Verb: Wipe, Node: n.Name, Without: Peers})
@@ -141,7 +153,7 @@ func (l Layout) possible() []Step {
 		}
 	}
 	for _, n := range l.Clients {
-		on(n.Name, Move, Reboot)
+		on(n.Name, Move, Reboot, Cut)
 		steps = append(steps, Step{Verb: Reboot, Node: n.Name, Without: l.Servers[0].Name})
 	}
 	return steps

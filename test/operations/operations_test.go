@@ -17,6 +17,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
@@ -32,13 +33,18 @@ const generatedSteps = 6
 
 // TestOperations runs the fixed sequences, and those of the night's sample. "list-all: kill leader" loses the lock if client
 // nodes listen on port 8300, and rebuilt-unlisted is stuck if they follow a rebuilt cluster only at a configured address.
+// zone-reboots is stuck if a server loses its vote during a reboot, as in 0.6.0.
 func TestOperations(t *testing.T) {
 	programs := findPrograms(t)
+	release, err := build.Inspect(os.Getenv("HOLDFAST_RELEASED_BINARY"))
+	if err != nil {
+		t.Fatal(err)
+	}
 	// Unlike t.Parallel, a group starts the sequences in order, so that no tour runs alone at the end.
 	var running errgroup.Group
 	running.SetLimit(*sideBySide)
 	defer func() { _ = running.Wait() }() // the subtests report their failures
-	// Both programs are also stuck if the machine is overloaded, so that never counts as a pass.
+	// All programs are also stuck if the machine is overloaded, so that never counts as a pass.
 	run := func(name, text string, incomplete func(*testing.T, ...any)) {
 		running.Go(func() error {
 			t.Run(name, func(t *testing.T) {
@@ -46,9 +52,10 @@ func TestOperations(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
+				s.EarlyRelease = release.Revision < build.RevisionMove
 				ours := compare(t, s, programs)
 				if !t.Failed() && !ours.Completed() {
-					incomplete(t, "neither program recovered from a step of ", s)
+					incomplete(t, "no program recovered from a step of ", s)
 				}
 			})
 			return nil
@@ -67,17 +74,15 @@ func TestOperations(t *testing.T) {
 	}
 }
 
-// findPrograms returns Consul and Holdfast. It skips the test unless make testoperations runs it, as root.
-func findPrograms(t *testing.T) [2]program {
+// findPrograms returns the references, and last the Holdfast under test. Consul is among them if HOLDFAST_TEST_CONSUL is set.
+// It skips the test unless make testoperations runs it, as root.
+func findPrograms(t *testing.T) (programs []program) {
 	t.Helper()
-	if os.Getenv("HOLDFAST_TEST_CONSUL") == "" {
-		t.Skip("HOLDFAST_TEST_CONSUL is not set: make testoperations runs this")
+	if os.Getenv("HOLDFAST_RELEASED_BINARY") == "" {
+		t.Skip("HOLDFAST_RELEASED_BINARY is not set: make testoperations builds it in a clone that has the latest release")
 	}
 	if os.Geteuid() != 0 {
 		t.Skip("network namespaces need root")
-	}
-	if os.Getenv("HOLDFAST_RELEASED_BINARY") == "" {
-		t.Skip("HOLDFAST_RELEASED_BINARY is not set: make testoperations builds it in a clone that has the latest release")
 	}
 	link := func(name string) string {
 		path, err := exec.LookPath(name)
@@ -90,19 +95,24 @@ func findPrograms(t *testing.T) [2]program {
 		}
 		return link
 	}
-	return [2]program{
-		{name: "Consul", current: link("consul"), old: link("consul")},
-		{name: "Holdfast", current: link(os.Getenv("HOLDFAST_BINARY")), old: link(os.Getenv("HOLDFAST_RELEASED_BINARY")), holdfast: true},
+	if os.Getenv("HOLDFAST_TEST_CONSUL") != "" {
+		consul := link("consul")
+		programs = append(programs, program{name: "Consul", current: consul, old: consul})
 	}
+	released := link(os.Getenv("HOLDFAST_RELEASED_BINARY"))
+	return append(programs,
+		program{name: "the release", current: released, old: released, holdfast: true},
+		program{name: "Holdfast", current: link(os.Getenv("HOLDFAST_BINARY")), old: released, holdfast: true, subject: true},
+	)
 }
 
-// compare runs a sequence with both programs side by side, and judges the runs. It returns that of Holdfast.
-func compare(t *testing.T, s Sequence, programs [2]program) Run {
+// compare runs a sequence with all programs side by side, and judges the last one. It returns that run.
+func compare(t *testing.T, s Sequence, programs []program) Run {
 	t.Helper()
 	t.Log(s)
 	ca := testca.New(t, "operations")
 	certs := certificates{server: ca.Issue("server.dc1.consul", "localhost"), client: ca.Issue("client.dc1.consul", "localhost")}
-	var runners [2]*runner
+	runners := make([]*runner, len(programs))
 	for i, p := range programs {
 		at, err := newSite(p, s, certs, t.TempDir())
 		if err != nil {
@@ -111,21 +121,22 @@ func compare(t *testing.T, s Sequence, programs [2]program) Run {
 		defer at.close()
 		runners[i] = &runner{site: at, logf: t.Logf}
 	}
-	var runs [2]Run
+	runs := make([]Reference, len(runners))
 	var running sync.WaitGroup
 	for i, r := range runners {
-		running.Go(func() { runs[i] = r.run(t.Context(), s) })
+		running.Go(func() { runs[i] = Reference{Name: r.name, Run: r.run(t.Context(), s)} })
 	}
 	running.Wait()
-	violations := Judge(s, runs[0], runs[1])
+	references, ours := runs[:len(runs)-1], runs[len(runs)-1].Run
+	violations := Judge(s, references, ours)
 	if len(violations) == 0 {
-		return runs[1]
+		return ours
 	}
 	t.Errorf("%s\nto repeat: make testoperations SEQUENCE='%s'", strings.Join(violations, "\n"), s)
 	for _, r := range runners {
 		keepLogs(t, r.site)
 	}
-	return runs[1]
+	return ours
 }
 
 // keepLogs copies the logs of a site's nodes to the directory HOLDFAST_FAULT_LOGS, if that is set.
@@ -135,7 +146,7 @@ func keepLogs(t *testing.T, s *site) {
 	if dir == "" {
 		return
 	}
-	prefix := filepath.Join(dir, strings.ToLower("operations-"+filepath.Base(t.Name())+"-"+s.name+"-"))
+	prefix := filepath.Join(dir, strings.ToLower("operations-"+filepath.Base(t.Name())+"-"+strings.TrimPrefix(s.name, "the ")+"-"))
 	logs, err := filepath.Glob(filepath.Join(s.dir, "*.log"))
 	if err != nil {
 		t.Fatal(err)

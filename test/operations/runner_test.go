@@ -53,7 +53,7 @@ func (r *runner) run(ctx context.Context, s Sequence) (run Run) {
 			r.remedies = r.layout.Remedies(step)
 		}
 		err := r.perform(ctx, step)
-		if err == nil && r.holdfast && (step.Verb == Form || step.Verb == Upgrade) {
+		if err == nil && r.subject && (step.Verb == Form || step.Verb == Upgrade) {
 			err = r.awaitHealthy(ctx)
 		}
 		if err != nil {
@@ -63,7 +63,7 @@ func (r *runner) run(ctx context.Context, s Sequence) (run Run) {
 		r.outcome.LostLock = r.app.lostLock
 		r.outcome.SecondHolder = r.app.secondHolder
 		run = append(run, r.outcome)
-		r.logf("%s %-8s step %d (%s) took %.0f s%s", time.Now().Format(time.TimeOnly), r.name, i, step, time.Since(r.began).Seconds(), remarks(r.outcome))
+		r.logf("%s %-11s step %d (%s) took %.0f s%s", time.Now().Format(time.TimeOnly), r.name, i, step, time.Since(r.began).Seconds(), remarks(r.outcome))
 		if err != nil {
 			r.logStatus(ctx)
 			break
@@ -120,9 +120,9 @@ func (r *runner) logStatus(ctx context.Context) {
 	}
 }
 
-// await waits until applications are served while the server away, if any, is down. In a documented difference, it applies
-// the remedy if they are not.
-func (r *runner) await(ctx context.Context, away string) error {
+// await waits until applications are served while the servers away are down. In a documented difference, it applies the
+// remedy if they are not.
+func (r *runner) await(ctx context.Context, away ...string) error {
 	if len(r.remedies) == 0 {
 		return r.poll(ctx, away, patience)
 	}
@@ -146,13 +146,13 @@ func (r *runner) needsRemedy(why error) {
 }
 
 // poll repeats a round of checks until all of them succeed in one attempt.
-func (r *runner) poll(ctx context.Context, away string, limit time.Duration) error {
+func (r *runner) poll(ctx context.Context, away []string, limit time.Duration) error {
 	var servers, clients []*agent
 	for _, name := range slices.Sorted(maps.Keys(r.agents)) {
 		switch a := r.agents[name]; {
 		case !a.Server:
 			clients = append(clients, a)
-		case name != away:
+		case !slices.Contains(away, name):
 			servers = append(servers, a)
 		}
 	}
@@ -164,14 +164,14 @@ func (r *runner) poll(ctx context.Context, away string, limit time.Duration) err
 			}
 		}
 		if failed := r.app.check(ctx, servers, clients); failed != nil {
-			if r.holdfast && time.Since(sampled) > statusInterval {
+			if r.subject && time.Since(sampled) > statusInterval {
 				r.sampleStatus(ctx, failed, servers[0])
 				sampled = time.Now()
 			}
 			return failed.error
 		}
 		r.outcome.Samples = append(r.outcome.Samples, Sample{At: time.Since(r.began)})
-		if away != "" {
+		if len(away) > 0 {
 			return r.checkNoticed(ctx, away)
 		}
 		return r.checkAutopilot(ctx, servers)
@@ -186,11 +186,11 @@ func (r *runner) poll(ctx context.Context, away string, limit time.Duration) err
 func permanent(a *agent, exit error) error { return wait.Permanent(fmt.Errorf("%s: %w", a.Name, exit)) }
 
 // sampleStatus records whether the node at which an application has failed, or a server, calls the cluster healthy. It is
-// a documented difference that servers do not notice client nodes of the latest release that are cut off.
+// a documented difference that servers do not notice client nodes of 0.5.0 or earlier that are cut off.
 func (r *runner) sampleStatus(ctx context.Context, failed *failure, server *agent) {
 	asked := []*agent{failed.at}
-	hasOldClients := slices.ContainsFunc(r.layout.Clients, func(n Node) bool { return r.agents[n.Name].Old })
-	if !failed.at.Server && !hasOldClients {
+	hasEarlyClients := r.layout.sequence.EarlyRelease && slices.ContainsFunc(r.layout.Clients, func(n Node) bool { return r.agents[n.Name].Old })
+	if !failed.at.Server && !hasEarlyClients {
 		asked = append(asked, server)
 	}
 	sample := Sample{At: time.Since(r.began)}

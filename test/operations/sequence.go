@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 )
 
 // A Verb is a kind of step.
@@ -30,9 +31,19 @@ const (
 	Rebuild Verb = "rebuild" // all servers are wiped together, and a backup is restored
 	Upgrade Verb = "upgrade" // all nodes restart in turn with the new version; until then they run the latest release
 	Reboot  Verb = "reboot"  // a client node is killed and starts again, possibly while a server is down
+
+	Cut      Verb = "cut"      // a node keeps running, but its machine drops all packets
+	Blackout Verb = "blackout" // the machines of all servers lose power together
+	Zones    Verb = "zones"    // the servers of three zones reboot in turn; a script waits for readiness and autopilot's health
 )
 
-var verbs = []Verb{Restart, Kill, Pause, Leave, Add, Join, Remove, Replace, Move, Wipe, Rebuild, Upgrade, Reboot}
+var verbs = []Verb{Restart, Kill, Pause, Leave, Add, Join, Remove, Replace, Move, Wipe, Rebuild, Upgrade, Reboot, Cut, Blackout, Zones}
+
+// needsDuration reports whether a step of this kind must say how long it lasts.
+func (v Verb) needsDuration() bool { return v == Cut || v == Blackout || v == Zones }
+
+// takesDuration reports whether it may.
+func (v Verb) takesDuration() bool { return v.needsDuration() || v == Kill || v == Pause }
 
 // Leader stands for the server that leads when a step begins.
 const Leader = "leader"
@@ -40,18 +51,26 @@ const Leader = "leader"
 // Peers stands for the other nodes. A seed that is wiped without them acknowledges a write before they can reach it.
 const Peers = "peers"
 
-// A Step is one operation. Its text is "VERB [NODE] [without SERVER]".
+// A Step is one operation. Its text is "VERB [NODE] [without SERVER] [for DURATION]".
 type Step struct {
 	Verb Verb
 	Node string
 	// Without names a server that is down during a reboot, or is Peers.
 	Without string
+	// For is how long the nodes are away at least. It replaces the wait until the others have noticed.
+	For time.Duration
 }
+
+// lasting is the duration from which applications must be served before the absent servers return.
+const lasting = 20 * time.Second
 
 func (s Step) String() string {
 	text := strings.TrimSpace(string(s.Verb) + " " + s.Node)
 	if s.Without != "" {
 		text += " without " + s.Without
+	}
+	if s.For != 0 {
+		text += fmt.Sprintf(" for %gs", s.For.Seconds())
 	}
 	return text
 }
@@ -78,6 +97,9 @@ type Sequence struct {
 	// OldClients keeps Holdfast's client nodes on the latest release.
 	OldClients bool
 	Steps      []Step
+
+	// EarlyRelease means that the release is 0.5.0 or earlier. It depends on the binary, and is not part of the text.
+	EarlyRelease bool
 }
 
 func (s Sequence) String() string {
@@ -98,6 +120,11 @@ func (s Sequence) String() string {
 // upgrades reports whether the cluster starts on the latest release.
 func (s Sequence) upgrades() bool { return slices.Contains(s.Steps, Step{Verb: Upgrade}) }
 
+// rebootsSlowly reports whether a zone is away for long enough that its servers may have to earn their votes again.
+func (s Sequence) rebootsSlowly() bool {
+	return slices.ContainsFunc(s.Steps, func(step Step) bool { return step.Verb == Zones && step.For >= lasting })
+}
+
 // Parse reads the text of a sequence, and checks that each step is possible.
 func Parse(text string) (Sequence, error) {
 	head, steps, _ := strings.Cut(text, ":")
@@ -117,19 +144,43 @@ func Parse(text string) (Sequence, error) {
 	if s.Discovery == "" {
 		return Sequence{}, fmt.Errorf("a sequence must start with one of %v", discoveries)
 	}
-	for step := range strings.SplitSeq(steps, ",") {
-		step, without, _ := strings.Cut(strings.TrimSpace(step), " without ")
-		verb, node, _ := strings.Cut(step, " ")
-		if verb != "" {
-			s.Steps = append(s.Steps, Step{Verb: Verb(verb), Node: node, Without: without})
+	for text := range strings.SplitSeq(steps, ",") {
+		step, err := parseStep(strings.TrimSpace(text))
+		if err != nil {
+			return Sequence{}, err
+		}
+		if step.Verb != "" {
+			s.Steps = append(s.Steps, step)
 		}
 	}
 	layout := s.Start()
 	for _, step := range s.Steps {
+		step.For = 0
 		if possible := layout.possible(); !slices.Contains(possible, step) {
 			return Sequence{}, fmt.Errorf("the step %q is not possible at its place; these are: %v", step, possible)
 		}
 		layout = layout.After(step)
 	}
 	return s, nil
+}
+
+func parseStep(text string) (Step, error) {
+	rest, duration, timed := strings.Cut(text, " for ")
+	rest, without, _ := strings.Cut(rest, " without ")
+	verb, node, _ := strings.Cut(rest, " ")
+	step := Step{Verb: Verb(verb), Node: node, Without: without}
+	switch {
+	case !timed && step.Verb.needsDuration():
+		return Step{}, fmt.Errorf("the step %q needs a duration, such as \"for 30s\"", text)
+	case !timed:
+		return step, nil
+	case !step.Verb.takesDuration():
+		return Step{}, fmt.Errorf("the step %q takes no duration", text)
+	}
+	var err error
+	step.For, err = time.ParseDuration(duration)
+	if err != nil || step.For <= 0 {
+		return Step{}, fmt.Errorf("the step %q needs a positive duration, such as \"for 30s\"", text)
+	}
+	return step, nil
 }

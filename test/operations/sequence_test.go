@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -26,15 +27,20 @@ func TestParse(t *testing.T) {
 	for text, refusal := range map[string]string{
 		"seed secure old-clients: add, remove s2, reboot c1 without s1": "",
 		"list-one: move s1, upgrade, kill leader":                       "",
-		"secure: add":                         "must start with",
-		"seed tls: add":                       `"tls" is not`,
-		"seed: explode s1":                    `"explode s1" is not possible`,
-		"seed: replace s1":                    `"replace s1" is not possible`,
-		"list-all: remove s1":                 `"remove s1" is not possible`,
-		"list-all: replace s1, kill s1":       `"kill s1" is not possible`,
-		"list-all: add, join, add":            `"add" is not possible`,
-		"list-all: wipe s1, upgrade":          `"wipe s1" is not possible`,
-		"list-all: upgrade, rebuild, upgrade": `"upgrade" is not possible`,
+		"list-all: add, add, zones for 25s, kill s2 for 0.5s":           "",
+		"list-all: add, zones for 25s":                                  `"zones" is not possible`,
+		"list-all: cut s1":                                              "needs a duration",
+		"list-all: cut s1 for 0s":                                       "needs a positive duration",
+		"list-all: add for 1s":                                          "takes no duration",
+		"secure: add":                                                   "must start with",
+		"seed tls: add":                                                 `"tls" is not`,
+		"seed: explode s1":                                              `"explode s1" is not possible`,
+		"seed: replace s1":                                              `"replace s1" is not possible`,
+		"list-all: remove s1":                                           `"remove s1" is not possible`,
+		"list-all: replace s1, kill s1":                                 `"kill s1" is not possible`,
+		"list-all: add, join, add":                                      `"add" is not possible`,
+		"list-all: wipe s1, upgrade":                                    `"wipe s1" is not possible`,
+		"list-all: upgrade, rebuild, upgrade":                           `"upgrade" is not possible`,
 	} {
 		s, err := Parse(text)
 		switch {
@@ -71,21 +77,38 @@ func TestTourHasEveryVerbOnce(t *testing.T) {
 	}
 }
 
-// TestGenerate checks that a printed sequence can be repeated, and that the seeds reach every verb and kind of cluster.
+// TestGenerate checks that a printed sequence can be repeated, and that the seeds reach every verb, duration and kind of
+// cluster.
 func TestGenerate(t *testing.T) {
 	drawn := map[Verb]bool{}
 	clusters := map[string]bool{}
-	for seed := range uint64(48) {
+	lasted := map[time.Duration]bool{}
+	slowZonesOfFive := false
+	for seed := range uint64(120) {
 		s := Generate(seed, 6)
 		if diff := cmp.Diff(Generate(seed, 6), mustParse(t, s.String())); diff != "" || len(s.Steps) != 6 {
 			t.Errorf("seed %d gives %q: %s", seed, s, diff)
 		}
+		layout := s.Start()
 		for _, step := range s.Steps {
 			drawn[step.Verb] = true
+			lasted[step.For] = true
+			if step.Verb == Zones && step.For >= lasting && len(layout.Servers) == maxServers {
+				slowZonesOfFive = true
+			}
+			layout = layout.After(step)
 		}
 		if cluster, _, _ := strings.Cut(s.String(), ":"); seed < 12 {
 			clusters[cluster] = true
 		}
+	}
+	for _, d := range durations {
+		if !lasted[d] {
+			t.Errorf("no step lasts %v", d)
+		}
+	}
+	if !slowZonesOfFive {
+		t.Error("no sequence reboots five servers slowly")
 	}
 	if len(drawn) != len(verbs) || len(clusters) != 12 {
 		t.Errorf("the seeds have only the verbs %v, in the clusters %q", slices.Sorted(maps.Keys(drawn)), slices.Sorted(maps.Keys(clusters)))
@@ -110,6 +133,7 @@ func TestDifferencesAreDocumented(t *testing.T) {
 	var met []Remedy
 	for _, fixed := range Fixed {
 		s := mustParse(t, fixed.Text)
+		s.EarlyRelease = true
 		layout := s.Start()
 		for _, step := range s.Steps {
 			met = append(met, layout.Remedies(step)...)

@@ -32,16 +32,17 @@ import (
 const (
 	// patience is how long a program has to recover, or to carry out a command.
 	patience = 150 * time.Second
-	// requestTimeout exceeds the time for which both programs hold a request while there is no leader.
+	// requestTimeout exceeds the time for which the programs hold a request while there is no leader.
 	requestTimeout = 15 * time.Second
 	pollInterval   = time.Second
 )
 
-// A program is Consul or Holdfast. Both of its paths end in "consul".
+// A program is Consul, the latest release, or the Holdfast under test. Both of its paths end in "consul".
 type program struct {
 	name         string
 	current, old string
-	holdfast     bool
+	// holdfast is false for Consul, and subject is true only for the program under test.
+	holdfast, subject bool
 }
 
 // certificates are those of a secure cluster.
@@ -136,7 +137,8 @@ func (s *site) launch(n Node, listed []Node) error {
 		}
 		cert.Write(dir)
 	}
-	tcp, udp := n.Ports(s.holdfast)
+	startedOnRelease := s.holdfast && (!s.subject || n.Old || n.Upgraded)
+	tcp, udp := n.Ports(startedOnRelease && s.layout.sequence.EarlyRelease)
 	a.closeFirewall = s.network.Admit(host, tcp, udp)
 	if former := s.agents[n.Name]; former != nil {
 		former.closeFirewall()

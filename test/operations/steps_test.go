@@ -15,6 +15,8 @@ import (
 	"slices"
 	"strings"
 	"syscall"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // perform carries out a step, and waits for the recovery.
@@ -37,7 +39,7 @@ func (r *runner) perform(ctx context.Context, step Step) error {
 		err = r.returnLater(ctx, node)
 	case Pause:
 		r.agents[node.Name].Signal(syscall.SIGSTOP)
-		err = r.await(ctx, node.Name)
+		err = r.absence(ctx, node)
 		r.agents[node.Name].Signal(syscall.SIGCONT)
 	case Leave:
 		err = r.leave(ctx, node)
@@ -62,11 +64,19 @@ func (r *runner) perform(ctx context.Context, step Step) error {
 		err = r.upgrade(ctx)
 	case Reboot:
 		err = r.reboot(ctx, node, step.Without)
+	case Cut:
+		plug := r.unplug(node.Name)
+		err = r.absence(ctx, node)
+		plug()
+	case Blackout:
+		err = r.powerCycle(ctx, r.layout.Servers)
+	case Zones:
+		err = r.rebootZones(ctx)
 	}
 	if err != nil {
 		return err
 	}
-	return r.await(ctx, "")
+	return r.await(ctx)
 }
 
 func (r *runner) newest() Node { return r.layout.Servers[len(r.layout.Servers)-1] }
@@ -137,12 +147,75 @@ func (r *runner) restart(ctx context.Context, n Node, signal syscall.Signal) err
 	return r.start(ctx, n)
 }
 
-// returnLater starts a stopped server once the cluster serves without it.
+// absence returns when nodes that are away may come back: after the step's duration, or else once the cluster serves without
+// them. After a lasting absence of a minority of the servers, it must serve too.
+func (r *runner) absence(ctx context.Context, nodes ...Node) error {
+	if !retry.Sleep(ctx, r.step.For) {
+		return ctx.Err()
+	}
+	brief := r.step.For > 0 && r.step.For < lasting
+	if brief || !nodes[0].Server || r.step.Verb == Blackout {
+		return nil
+	}
+	var names []string
+	for _, n := range nodes {
+		names = append(names, n.Name)
+	}
+	if err := r.await(ctx, names...); err != nil {
+		return fmt.Errorf("without %s: %w", strings.Join(names, " and "), err)
+	}
+	return nil
+}
+
+// returnLater starts a stopped server after its absence.
 func (r *runner) returnLater(ctx context.Context, n Node) error {
-	if err := r.await(ctx, n.Name); err != nil {
+	if err := r.absence(ctx, n); err != nil {
 		return err
 	}
 	return r.start(ctx, n)
+}
+
+// powerCycle turns the machines of servers off, and on again after their absence.
+func (r *runner) powerCycle(ctx context.Context, servers []Node) error {
+	var plugs []func()
+	for _, n := range servers {
+		plugs = append(plugs, r.unplug(n.Name))
+		r.agents[n.Name].Kill()
+	}
+	if err := r.absence(ctx, servers...); err != nil {
+		return err
+	}
+	for _, plug := range plugs {
+		plug()
+	}
+	return r.start(ctx, servers...)
+}
+
+// rebootZones proceeds as soon as the checks of an operator's script pass. Those do not count the voters.
+func (r *runner) rebootZones(ctx context.Context) error {
+	for _, zone := range r.layout.zones() {
+		if err := r.powerCycle(ctx, zone); err != nil {
+			return err
+		}
+		if err := r.retry(ctx, func() error { return r.checkReturned(ctx, zone) }); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// checkReturned requires that servers are ready, and that autopilot calls the cluster healthy.
+func (r *runner) checkReturned(ctx context.Context, servers []Node) error {
+	ready := "GET /v1/catalog/nodes" // Consul has no route for readiness
+	if r.holdfast {
+		ready = "GET /_status/ready"
+	}
+	for _, n := range servers {
+		if err := r.agents[n.Name].call(ctx, managementToken, ready, "", nil); err != nil {
+			return err
+		}
+	}
+	return r.agents[lockHolder].call(ctx, managementToken, "GET /v1/operator/autopilot/health", "", nil)
 }
 
 func (r *runner) leave(ctx context.Context, n Node) error {
@@ -166,7 +239,7 @@ func (r *runner) replace(ctx context.Context, name string) error {
 	if err := r.start(ctx, r.newest()); err != nil {
 		return err
 	}
-	if err := r.await(ctx, ""); err != nil {
+	if err := r.await(ctx); err != nil {
 		return err
 	}
 	r.giveUp(name)
@@ -236,7 +309,7 @@ func (r *runner) rebuild(ctx context.Context) error {
 	return r.operate(ctx, "snapshot", "restore", "-other-cluster", backup)
 }
 
-// upgrade follows the guide. Consul has only one version here, and no format level.
+// upgrade follows the guide. The references have only one version here, so they keep their format.
 func (r *runner) upgrade(ctx context.Context) error {
 	for _, n := range r.layout.Nodes() {
 		if n.Old {
@@ -245,11 +318,11 @@ func (r *runner) upgrade(ctx context.Context) error {
 		if err := r.restart(ctx, n, syscall.SIGTERM); err != nil {
 			return err
 		}
-		if err := r.await(ctx, ""); err != nil {
+		if err := r.await(ctx); err != nil {
 			return err
 		}
 	}
-	if !r.holdfast {
+	if !r.subject {
 		return nil
 	}
 	return r.operate(ctx, "operator", "level", "-raise", "-auto-approve")
@@ -329,8 +402,8 @@ func (r *runner) checkAutopilot(ctx context.Context, servers []*agent) error {
 	return nil
 }
 
-// checkNoticed requires that gossip no longer lists a server as alive.
-func (r *runner) checkNoticed(ctx context.Context, name string) error {
+// checkNoticed requires that gossip no longer lists servers as alive.
+func (r *runner) checkNoticed(ctx context.Context, names []string) error {
 	type member struct {
 		Name   string
 		Status int
@@ -340,8 +413,10 @@ func (r *runner) checkNoticed(ctx context.Context, name string) error {
 	if err := r.agents[lockHolder].call(ctx, managementToken, "GET /v1/agent/members", "", &members); err != nil {
 		return err
 	}
-	if slices.Contains(members, member{name, alive}) {
-		return fmt.Errorf("%s still lists %s as alive", lockHolder, name)
+	for _, name := range names {
+		if slices.Contains(members, member{name, alive}) {
+			return fmt.Errorf("%s still lists %s as alive", lockHolder, name)
+		}
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ package operations
 
 import (
 	"fmt"
+	"strings"
 	"time"
 )
 
@@ -15,6 +16,12 @@ type Run []Outcome
 func (r Run) Completed() bool {
 	last := r[len(r)-1]
 	return last.Stuck == "" || last.Remedied
+}
+
+// A Reference is the run of a program that Holdfast is compared with: Consul, or the latest release.
+type Reference struct {
+	Name string
+	Run  Run
 }
 
 // An Outcome is how a program got through one step.
@@ -46,14 +53,18 @@ const lockHolder = "c1"
 
 // Judge returns how Holdfast's run breaks the rules:
 //
-//  1. Holdfast recovers from a step unaided, unless Consul is stuck at the same step. A step that Consul has not reached
-//     is no excuse. In a documented difference, the remedy must recover it.
+//  1. Holdfast recovers from a step unaided, unless the references are stuck at the same step. In a documented difference,
+//     the remedy must recover it.
 //  2. Its status is "healthy" only while applications are served.
-//  3. A lock outlasts a step that leaves its holder and its session alone, unless Consul loses it too.
+//  3. A lock outlasts a step that leaves its holder and its session alone, unless the references lose it too.
 //  4. A lock never has two holders.
-func Judge(s Sequence, consul, holdfast Run) (violations []string) {
-	if len(consul) == 0 || consul[0].Stuck != "" {
-		violations = append(violations, "Consul did not form a cluster, so nothing was compared")
+//
+// Only the references that have reached a step count for it. If none has, there is no excuse.
+func Judge(s Sequence, references []Reference, holdfast Run) (violations []string) {
+	for _, r := range references {
+		if len(r.Run) == 0 || r.Run[0].Stuck != "" {
+			violations = append(violations, r.Name+" did not form a cluster, so nothing was compared with it")
+		}
 	}
 	layout := s.Start()
 	for i, step := range s.withForm() {
@@ -65,26 +76,25 @@ func Judge(s Sequence, consul, holdfast Run) (violations []string) {
 			break
 		}
 		ours := holdfast[i]
-		var theirs Outcome
-		if i < len(consul) {
-			theirs = consul[i]
-		}
 		documented := len(layout.Remedies(step)) > 0
 		if failure := misled(ours.Samples); failure != "" {
 			report("the status stayed healthy although %s", failure)
 		}
-		if ours.LostLock && !theirs.LostLock && !endsSessions(step) {
-			report("the application lost its lock")
+		if ours.LostLock && !endsSessions(step) {
+			if unlike, excused := excuse(references, i, func(o Outcome) bool { return o.LostLock }); !excused {
+				report("the application lost its lock%s", unlike)
+			}
 		}
 		if ours.SecondHolder != "" {
 			report("%s acquired the lock while the session of its holder existed", ours.SecondHolder)
 		}
 		if ours.Stuck != "" && (!documented || !ours.Remedied) {
+			unlike, excused := excuse(references, i, func(o Outcome) bool { return o.Stuck != "" })
 			switch {
 			case documented:
 				report("the documented remedy did not recover Holdfast: %s", ours.Stuck)
-			case theirs.Stuck == "":
-				report("Holdfast did not recover: %s", ours.Stuck)
+			case !excused:
+				report("Holdfast did not recover%s: %s", unlike, ours.Stuck)
 			}
 			break
 		}
@@ -93,10 +103,29 @@ func Judge(s Sequence, consul, holdfast Run) (violations []string) {
 	return violations
 }
 
+// excuse reports whether some reference has reached a step, and all that have reached it have failed. unlike is a clause that
+// names those that have not failed.
+func excuse(references []Reference, step int, failed func(Outcome) bool) (unlike string, excused bool) {
+	var better []string
+	for _, r := range references {
+		switch {
+		case step >= len(r.Run):
+		case failed(r.Run[step]):
+			excused = true
+		default:
+			better = append(better, r.Name)
+		}
+	}
+	if len(better) > 0 {
+		return ", unlike " + strings.Join(better, " and "), false
+	}
+	return "", excused
+}
+
 // withForm returns the steps that a Run has outcomes for.
 func (s Sequence) withForm() []Step { return append([]Step{{Verb: Form}}, s.Steps...) }
 
-// endsSessions reports whether a step may end the session of the lock's holder in either program, depending on its timing.
+// endsSessions reports whether a step may end the session of the lock's holder in any program, depending on its timing.
 func endsSessions(step Step) bool {
 	return step.Node == lockHolder || step.Verb == Rebuild || step.Verb == Upgrade
 }
