@@ -66,6 +66,13 @@ func (c *Client) Join(ctx context.Context, address string) error {
 	return err
 }
 
+// JoinOtherCluster makes the responding client node abandon its cluster for that of the server at address. The node restarts
+// within its process.
+func (c *Client) JoinOtherCluster(ctx context.Context, address string) error {
+	_, _, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/join/" + address, query: url.Values{"other-cluster": {""}}, idempotent: true})
+	return err
+}
+
 // Leave makes the responding node leave its cluster and exit. If kept is not empty, it explains what the node had to
 // retain: a server keeps its vote if too few other voters remain.
 func (c *Client) Leave(ctx context.Context) (kept string, err error) {

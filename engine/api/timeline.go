@@ -38,8 +38,8 @@ const (
 	TimelineStart      TimelineKind = "start"      // a server started
 	TimelineExit       TimelineKind = "exit"       // a server stopped or failed
 	TimelineRepair     TimelineKind = "repair"     // a corrupt file was found or repaired; its path
-	TimelineMembership TimelineKind = "membership" // a server was added, removed, promoted or demoted
-	TimelineNode       TimelineKind = "node"       // a node entered or left the catalog
+	TimelineMembership TimelineKind = "membership" // a server was added, removed, promoted or demoted; or the origin of the cluster
+	TimelineNode       TimelineKind = "node"       // a node entered or left the catalog, or came from another cluster
 	TimelineUsage      TimelineKind = "usage"      // a client caused much load, or was refused; the client
 	TimelineQuota      TimelineKind = "quota"      // the data was near or above its quota; the largest prefix
 	TimelineSettings   TimelineKind = "settings"   // a cluster setting changed; its name

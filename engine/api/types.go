@@ -95,6 +95,9 @@ type NodeStores struct {
 	ClusterID string    `json:"cluster_id"`
 	Version   string    `json:"version"`
 	StartedAt time.Time `json:"started_at"`
+	// Datacenter and Origin are reported by a server that has a cluster.
+	Datacenter string `json:"datacenter,omitempty"`
+	Origin     Origin `json:"origin,omitzero"`
 	// ConfigHash is the hash of the configuration that this process runs with. It lets an agent detect that a written
 	// configuration is not active yet.
 	ConfigHash string  `json:"config_hash"`

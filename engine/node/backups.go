@@ -26,7 +26,8 @@ func (n *Node) newBackups() *backups.Backups {
 		Opened:  func() <-chan struct{} { return n.setup.Opened() },
 		Replica: func(name string) (feature.Replica, error) { return n.partition(name) },
 
-		OpenDestination: drivers.Open,
+		OpenDestination:  drivers.Open,
+		OnForeignRestore: func(clusterID string) { n.timeline.RecordForeignRestore(clusterID) },
 	})
 }
 

@@ -511,7 +511,9 @@ func (c *Config) assumesNoACLs() bool {
 }
 
 func (c *Config) discovery() bootstrap.Options {
-	return bootstrap.Options{Cluster: c.Cluster, Node: c.Node, NodeID: c.NodeID, Version: c.Version, AdvertiseAddress: c.AdvertiseAddress, Logger: c.Logger}
+	return bootstrap.Options{
+		Cluster: c.Cluster, Datacenter: c.Datacenter, Node: c.Node, NodeID: c.NodeID, Version: c.Version, AdvertiseAddress: c.AdvertiseAddress, Logger: c.Logger,
+	}
 }
 
 func (c *Config) locatesServers() bool { return c.FindServers || c.LocateServers }

@@ -74,6 +74,8 @@ type Node struct {
 	former  []Server // those in ServersFile at the start
 	claimed bool     // likewise, its Claimed
 
+	doubtedClaim atomic.Pointer[doubtedClaim] // the latest claim that lacked evidence
+
 	leaving atomic.Bool // Leave was called
 	up      atomic.Bool // Start has succeeded
 	held    atomic.Bool // a hung call still has a log's files open
@@ -236,7 +238,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline, listening bool
 		return err
 	}
 	n.front.ServeWAN(handlers)
-	handlers.Wrap = links.Config{Server: n, Views: n.views, Draining: n.front.Draining()}.Wrap
+	handlers.Wrap = links.Config{Server: n, Views: n.views, Addresses: n.clusterAddresses, OnMove: n.timeline.RecordMove, Draining: n.front.Draining()}.Wrap
 	n.front.ServeRelayed(handlers, n.views, first.members.Lineage, n.access.Enforcement)
 	n.front.Mux().Serve()
 	n.front.StartDNS(n.front.LocalNames(first, n.closed, n.access, handlers.Datacenters))
@@ -354,8 +356,8 @@ func (n *Node) shutdown(ctx context.Context) error {
 	return n.stores.Unlock(ctx)
 }
 
-// ErrRebuilt is returned by Wait of a client node if no server of its cluster responds, and its configured addresses lead to a new
-// cluster. A server returns it if it has abandoned a second cluster. The node joins the other cluster when it is started again.
+// ErrRebuilt is returned by Wait of a client node if its cluster has a successor, or an operator has moved it to another
+// one. A server returns it if it has abandoned a second cluster. The node joins the other cluster when it is started again.
 var ErrRebuilt = frontend.ErrOtherCluster
 
 // StartClient starts a client node. It uses the node's identity, its addresses, Gossip and Security from cfg, and ignores
@@ -365,6 +367,7 @@ var ErrRebuilt = frontend.ErrOtherCluster
 // It returns when its listeners are open, whether or not a server has responded. If the node later fails with ErrRebuilt, shut it
 // down and start it again.
 func StartClient(cfg Config, dir string) (*Client, error) {
+	datacenter := cfg.Datacenter // the default requires nothing of the cluster
 	cfg.setDefaults()
 	if cfg.Node == "" {
 		return nil, refuse("Node", "", "set the node name")
@@ -376,7 +379,8 @@ func StartClient(cfg Config, dir string) (*Client, error) {
 		return nil, err
 	}
 	return clientnode.Start(clientnode.Options{
-		Options: cfg.frontend(), Cluster: cfg.Cluster, ConfigHash: cfg.ConfigHash, Dir: dir, OwnerToken: cfg.OwnerToken, AssumeNoACLs: cfg.assumesNoACLs(),
+		Options: cfg.frontend(), Cluster: cfg.Cluster, RequiredDatacenter: datacenter,
+		ConfigHash: cfg.ConfigHash, Dir: dir, OwnerToken: cfg.OwnerToken, AssumeNoACLs: cfg.assumesNoACLs(),
 		RunningConfig: cfg.RunningConfig, Definitions: cfg.Definitions, Scripts: cfg.ScriptChecks, NodeTLS: cfg.checkTLS(),
 		ConsulAgent: cfg.Options.ConsulAgent,
 	})

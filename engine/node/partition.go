@@ -152,7 +152,8 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *
 		Node: cfg.Node, Endpoint: endpoint, Hashes: p.hashes, Snapshots: snapshots, Servers: cfg.Servers, Joins: cfg.Joins, New: cfg.New, Timing: cfg.Timing,
 		NodeID: cfg.NodeID, Version: cfg.Version, Locality: cfg.Locality, ACLPolicy: resolver.DefaultPolicy,
 		Discovers: cfg.FindServers, Expect: cfg.BootstrapExpect, Presence: n.presence, ReconnectTimeout: cfg.reconnectTimeout(),
-		Settings: func() kv.Settings { return cmp.Or(o.Default, r).State().Settings() },
+		Settings:    func() kv.Settings { return cmp.Or(o.Default, r).State().Settings() },
+		OnBootstrap: func() { n.timeline.RecordBootstrap(cfg.ClusterID) },
 	})
 	p.integrity = repair.New(r, repair.Options{
 		Findings: findings, Snapshots: snapshots, Members: p.members, Settings: func() kv.Settings { return n.activeSettings(cmp.Or(o.Default, r)) },

@@ -98,7 +98,9 @@ func (p *Pending) startSearch(expect int) pending.Search {
 	}
 	search, run := pending.Search(listed), listed.Run
 	if cfg.FindServers {
-		gatherer := bootstrap.NewGatherer(p.front.Mux(), cfg.discovery(), expect)
+		self := cfg.discovery()
+		self.Authenticates = p.front.AuthenticatesPeers
+		gatherer := bootstrap.NewGatherer(p.front.Mux(), self, expect)
 		search = gatherer
 		run = func(ctx context.Context) (Founding, error) { return gatherer.Run(ctx, cfg.joinAddresses) }
 	}

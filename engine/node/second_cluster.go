@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/statehash"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 )
@@ -57,8 +58,18 @@ func (n *Node) yieldToClaim(locator *bootstrap.Locator) {
 	if !n.servesAlone() {
 		return
 	}
-	found, ok := locator.FindClaim(n.front.Draining())
-	if !ok || !n.servesAlone() {
+	first := n.partitions[0].Raft().Recorded() // they keep their first addresses
+	if len(first) != 1 {
+		return
+	}
+	found, verdict := locator.FindClaim(n.front.Draining(), string(first[0].Address))
+	if verdict.Evidence == belonging.None {
+		if verdict.ClusterID != "" {
+			n.doubtedClaim.Store(&doubtedClaim{verdict, time.Now()})
+		}
+		return
+	}
+	if !n.servesAlone() {
 		return
 	}
 	claim := divergence.Claim{ClusterID: found.ClusterID, Leader: found.Leader.Name, Address: found.Leader.Address, Servers: map[string]string{}}
@@ -67,6 +78,7 @@ func (n *Node) yieldToClaim(locator *bootstrap.Locator) {
 	}
 	err := n.abandonFor(claim)
 	if err == nil {
+		n.timeline.RecordSecondCluster(n.cfg.ClusterID)
 		n.front.RestartInOtherCluster(claim.ClusterID, "it is a member of that one, and no client has written to the second one that it has started")
 		return
 	}

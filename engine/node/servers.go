@@ -67,7 +67,7 @@ func (n *Node) loadServers() error {
 func (n *Node) trackServers() {
 	cfg, first := &n.cfg, n.partitions[0]
 	self := cfg.discovery()
-	self.StoreID = n.stores.ID()
+	self.StoreID, self.Authenticates, self.Configured = n.stores.ID(), n.front.AuthenticatesPeers, n.front.Configured
 	locator := bootstrap.NewLocator(n.front.Mux(), self, first.members.Servers, n.claims())
 	if cfg.locatesServers() {
 		n.front.Every(locateInterval, func(time.Time) { n.locateServers(locator) })

@@ -36,7 +36,7 @@ func (n *Node) Settings() api.Settings {
 func (n *Node) Stores() api.NodeStores {
 	out := api.NodeStores{
 		Node: n.cfg.Node, NodeID: n.cfg.NodeID, Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID,
-		Version: n.cfg.Version, StartedAt: n.started, ConfigHash: n.cfg.ConfigHash,
+		Version: n.cfg.Version, StartedAt: n.started, ConfigHash: n.cfg.ConfigHash, Datacenter: n.cfg.Datacenter, Origin: n.clusterOrigin(),
 		Problems: n.problems(time.Now()), Backup: n.backups.Status(), SetupPending: n.setup.Pending(), LoadBalancer: n.front.BalancerStatus(),
 		Data: n.quota.Usage(), History: n.timeline.Incidents(), Unauthenticated: n.front.Unauthenticated(), Views: n.views.Status(),
 	}
@@ -101,6 +101,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	add(health.PreferredLocality, n.partitions[0].placer.Problem())
 	found = append(found, n.front.Problems(now)...)
 	found = append(found, n.differences.Problems()...)
+	found = append(found, n.claimProblems(now)...)
 	if n.services != nil {
 		found = append(found, n.services.Problems()...)
 	}

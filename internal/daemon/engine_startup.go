@@ -33,7 +33,7 @@ func startNode(ctx context.Context, c *config.Config, cfg node.Config) (runningN
 	if c.Client == nil {
 		return node.Start(ctx, cfg)
 	}
-	cfg.Gossip.AwaitJoin = c.Client.AwaitJoin
+	cfg.Gossip.AwaitJoin, cfg.Gossip.Entries = c.Client.AwaitJoin, c.Client.Join
 	cfg.AdvertiseAddress = c.Client.Advertise
 	_, port, _ := net.SplitHostPort(c.Client.Advertise) // validated
 	cfg.ServerPort, _ = strconv.Atoi(port)              // likewise

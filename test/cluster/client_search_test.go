@@ -4,18 +4,24 @@
 package cluster
 
 import (
+	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"net"
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -156,10 +162,148 @@ func TestClientFollowsARebuiltCluster(t *testing.T) {
 		client.reboot()
 		c.awaitResponse(client, "/v1/kv/k?raw", "new")
 		c.awaitResponse(c.Node("b"), "/v1/health/service/web?passing", `"Node":"k"`)
+		c.awaitMove(client, "b", "has taken the place")
 	})
 }
 
-// The only server that a client node lists is gone for good, and the others are rebuilt. The test fails if successor ignores the
+// awaitProblem waits for a problem of a kind whose texts match a pattern.
+func (c *Cluster) awaitProblem(of interface{ Stores() api.NodeStores }, kind health.Kind, pattern string) {
+	c.tb.Helper()
+	matches := regexp.MustCompile(pattern).MatchString
+	Eventually(c.tb, "the problem "+string(kind), func() error {
+		problems := of.Stores().Problems
+		if !slices.ContainsFunc(problems, func(p api.Problem) bool { return p.Kind == string(kind) && matches(p.String()) }) {
+			return fmt.Errorf("none matches %s: %v", pattern, problems)
+		}
+		return nil
+	})
+}
+
+// awaitMove waits until a client node's status has its move from the first cluster and the reason, and the timeline of a server too.
+func (c *Cluster) awaitMove(client *rebootable, server, because string) {
+	c.tb.Helper()
+	c.awaitProblem(client, health.ChangedCluster, because)
+	c.awaitResponse(c.Node(server), api.TimelinePath, "the node moved here from the cluster with the ID")
+}
+
+// beside returns a cluster of a, b and c, with the key k = "old", and a client node that also lists the free address of d.
+func beside(t *testing.T) (*Cluster, *rebootable) {
+	c := New(t, Options{Servers: 4, Configure: gossiping})
+	c.Put("a", "k", "old")
+	c.Kill("d")
+	Eventually(t, "the removal", func() error { return c.apiClientWithToken("", c.Leader("default")).RemoveServer(t.Context(), "", "d") })
+	client := c.rebootableClient("k", "a")
+	client.cfg.Gossip.Join = []string{c.address("a"), c.address("d")}
+	client.reboot()
+	c.awaitResponse(client, "/v1/kv/k?raw", "old")
+	return c, client
+}
+
+// A neighbour at one listed address is not followed, however long the outage lasts, nor after a restart or a plain join. The
+// command in the node's status moves it, and the move outlasts the return of its former cluster.
+func TestClientMovesOnlyByCommand(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c, client := beside(t)
+		c.rebuild("d")
+		c.killAll("a", "b", "c")
+		join := "PUT /v1/agent/join/" + c.address("d")
+		for range 2 {
+			time.Sleep(2 * time.Minute)
+			c.awaitProblem(client, health.OtherCluster, "holdfast join -other-cluster "+c.address("d"))
+			c.expectResponse(client, join, "", http.StatusInternalServerError, "holdfast join -other-cluster")
+			client.reboot()
+		}
+		c.expectResponse(c.Node("d"), join+"?other-cluster", "", http.StatusBadRequest, "only a client node")
+		c.expectResponse(client, join+"?other-cluster", "", http.StatusOK, "")
+		c.awaitRestart(client)
+		for _, name := range []string{"a", "b", "c"} {
+			c.Start(name)
+		}
+		client.reboot()
+		c.awaitResponse(client, "/v1/kv/k?raw", "new")
+		c.awaitMove(client, "d", "an operator")
+	})
+}
+
+// Not even an operator moves a node to another datacenter. The node has no datacenter in its configuration, so the test fails
+// unless it remembers that of its cluster.
+func TestClientNeverChangesItsDatacenter(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c, client := beside(t)
+		c.rebuild("d")
+		c.Stop("d")
+		c.Config("d").Datacenter = "staging"
+		c.Start("d")
+		c.killAll("a", "b", "c")
+		client.reboot()
+		c.awaitProblem(client, health.OtherCluster, `in the datacenter "staging"`)
+		c.expectResponse(client, "PUT /v1/agent/join/"+c.address("d")+"?other-cluster", "", http.StatusInternalServerError, `"staging"`)
+	})
+}
+
+// A client node follows the restore of its cluster's backup, although that has none of its servers' names or addresses.
+func TestClientFollowsARestore(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c, client := beside(t)
+		var backup bytes.Buffer
+		if err := c.apiClientWithToken("", "a").SaveSnapshot(t.Context(), &backup, api.Read{}); err != nil {
+			t.Fatal(err)
+		}
+		c.killAll("a", "b", "c")
+		c.rebuild("d")
+		c.awaitProblem(client, health.OtherCluster, "neither a restore")
+		err := c.apiClientWithToken("", "d").RestoreSnapshot(t.Context(), bytes.NewReader(backup.Bytes()), int64(backup.Len()), api.Restore{OtherCluster: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		c.awaitRestart(client)
+		client.reboot()
+		c.awaitResponse(client, "/v1/kv/k?raw", "old")
+		c.awaitMove(client, "d", "continues")
+	})
+}
+
+// A new client node does not take the cluster that responds first.
+func TestNewClientJoinsMostOfItsAddresses(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c, client := beside(t)
+		c.rebuild("d")
+		client.cfg.Gossip.Join = []string{c.address("d"), c.address("a"), c.address("b")}
+		client.dir = t.TempDir()
+		client.reboot()
+		c.awaitResponse(client, "/v1/kv/k?raw", "old")
+
+		c.killAll("a", "b", "c")
+		client.dir = t.TempDir()
+		client.reboot()
+		c.awaitProblem(client, health.OtherCluster, "run holdfast join "+c.address("d"))
+		c.expectResponse(client, "PUT /v1/agent/join/"+c.address("d"), "", http.StatusOK, "")
+		c.awaitResponse(client, "/v1/kv/k?raw", "new")
+	})
+}
+
+// A host name or a tag that leads elsewhere is no change of retry_join. The test fails if wasRedirected compares only addresses.
+func TestClientIgnoresAChangedLookup(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		c, client := beside(t)
+		resolveTo := func(name string) {
+			lookup := func(context.Context) []string { return []string{c.address(name)} }
+			client.cfg.Gossip = &node.Gossip{Probe: c.probe(), Entries: []string{"servers.example.net"}, Lookup: lookup}
+			client.reboot()
+			c.awaitResponse(client, "/v1/kv/k?raw", "old")
+		}
+		resolveTo("a")
+		c.rebuild("d")
+		resolveTo("d")
+	})
+}
+
+// The only server that a client node lists is gone for good, and the others are rebuilt. The test fails if belonging ignores the
 // namesakes, and its second case also if the node then forgets their addresses. When another cluster appears at the listed address,
 // the node stays with its own, also after a restart. That fails if it has not saved that address with the namesakes.
 func TestClientFollowsItsRebuiltServers(t *testing.T) {

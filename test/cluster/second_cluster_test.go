@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -118,6 +119,7 @@ func TestEmptiedSeedRejoins(t *testing.T) {
 				c.Stop("a")
 				c.wantRejoined()
 				c.awaitResponse(c.Node("b"), "/v1/catalog/service/web", `"Node":"a"`)
+				c.awaitProblem(c.Node("a"), health.ChangedCluster, id)
 
 				c.Stop("a")
 				c.Start("a")

@@ -21,16 +21,27 @@ var joinNodeCommand = command.Command{
 server port. Nodes automatically join the addresses in their configuration; use this command when
 those are out of date.
 
+A node that has a cluster joins another one only if that has replaced its own. Otherwise
+-other-cluster moves a client node: it restarts within its process, and registers its services there.
+
   $ holdfast join 10.0.0.2`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
+		otherCluster := flags.Bool("other-cluster", false, "move a client node to the cluster of the server at ADDRESS")
 		return func(ctx context.Context, args []string) error {
-			if len(args) == 0 {
+			switch {
+			case len(args) == 0:
 				return command.Usage("ADDRESS is required: host or host:port of another node")
+			case len(args) > 1 && *otherCluster:
+				return command.Usage("-other-cluster takes one ADDRESS")
 			}
 			return t.Call(ctx, func(ctx context.Context, c *api.Client) error {
+				join := c.Join
+				if *otherCluster {
+					join = c.JoinOtherCluster
+				}
 				for _, address := range args {
-					if err := c.Join(ctx, address); err != nil {
+					if err := join(ctx, address); err != nil {
 						return err
 					}
 				}

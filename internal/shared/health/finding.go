@@ -86,6 +86,8 @@ const (
 	KeyIgnored         Kind = "key_ignored"
 	Services           Kind = "services_not_synced"
 	DuplicateName      Kind = "duplicate_name"
+	OtherCluster       Kind = "other_cluster"
+	ChangedCluster     Kind = "changed_cluster"
 	DuplicateServer    Kind = "duplicate_server"
 	ClockSkew          Kind = "clock_skew"
 	BootDisk           Kind = "boot_disk_hung"
@@ -136,6 +138,7 @@ var kinds = []kindInfo{
 	{EngineExited, down | repairable, "An engine exited unexpectedly", "has an engine that stays up"},
 	{EngineStopped, down | repairable, "An engine is stopped", "runs its engine again"},
 	{EngineStarting, down | repairable, "An engine is starting", "has started its engine"},
+	{OtherCluster, 0, "A node has found another cluster, and does not join it", "has stopped finding another cluster"},
 	{CutOff, down, "A node is cut off from the leader", "reaches the leader again"},
 	{LinkFailed, noQuorum, "A network link between two nodes fails", "has working links to the other nodes again"},
 	{DiskFailed, noQuorum | atRisk, "A data disk is failing", "can store data again"},
@@ -179,6 +182,7 @@ var kinds = []kindInfo{
 	{Limited, 0, "Clients exceed a rate, a cap or a size limit", "has clients that stay within their limits again"},
 	{LenientDefault, 0, "The cluster keeps a less secure or less compatible default of an earlier release", "has an explicit setting instead of the earlier default now"},
 	{Moving, 0, "A move from Consul is in progress", "has left this phase of the move from Consul"},
+	{ChangedCluster, 0, "A node has moved here from another cluster", "has been in this cluster for a day now"},
 	{ReadableSecrets, 0, "The cluster stores the secrets of tokens", "stores only hashes of the tokens' secrets now"},
 	{Plaintext, 0, "Other machines can reach a listener without TLS", "has stopped exposing a listener without TLS"},
 	{Weak, 0, "A node runs with a security weakness that Consul also accepts", "runs without the security weakness now"},
@@ -225,7 +229,7 @@ func (k Kind) Repairable() bool { return k.has(repairable) }
 func (k Kind) Advisory() bool {
 	return slices.Contains([]Kind{
 		Placement, NotLocked, LenientDefault, Moving, ReadableSecrets, Revoked, CorruptionKept, PrefixQuota, Limited, UDPBlocked, DuplicateServer,
-		Plaintext, Weak, KeyIgnored, TurnedAway, TokenEnding,
+		Plaintext, Weak, KeyIgnored, TurnedAway, TokenEnding, OtherCluster, ChangedCluster,
 	}, k)
 }
 

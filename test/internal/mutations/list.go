@@ -126,6 +126,14 @@ var mutations = []mutation{
 		to:        `false`,
 	},
 	{
+		name:      "successor",
+		guarantee: "A node stays in its cluster",
+		removes:   "the evidence that a cluster has taken the place of a client node's own",
+		file:      "engine/internal/peer/belonging/successor.go",
+		from:      `return n.isOlderThan(c) && n.isReplacedBy(c)`,
+		to:        `return true`,
+	},
+	{
 		name:      "lineage",
 		guarantee: "Two histories never mix",
 		removes:   "the refusal of a connection from another lineage",

@@ -13,6 +13,7 @@ import (
 	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
@@ -20,7 +21,8 @@ import (
 // A server with bootstrap_expect = 1 that has lost its disk bootstraps a second cluster, while the Locators of the first keep
 // looking for it. Such a call proves nothing, because it may come from a leftover of a cluster that was rebuilt. The server
 // therefore calls back, and only a leader that has it as a member at this address can claim it. With TLS, the handshake
-// demands a server's certificate. With a gossip key, the leader also signs the claim.
+// demands a server's certificate. With a gossip key, the leader also signs the claim. This file establishes who says what, and
+// belonging.Decide decides whether a claim is evidence.
 
 // maxClaimants limits the callers that are remembered between two calls of FindClaim.
 const maxClaimants = 16
@@ -42,10 +44,10 @@ type Claims struct {
 	Lineage func() lineage.ID
 }
 
-// lists reports whether a's cluster has the name of other's, but is a different one, and has other's sender at its address.
+// lists reports whether a's cluster differs from other's, and has other's sender at its address.
 func (a *announcement) lists(other *announcement) bool {
 	unrelated := a.Lineage != nil && other.Lineage != nil && a.Lineage.Compare(*other.Lineage) == lineage.Unrelated
-	if a.Cluster != other.Cluster || a.ClusterID == "" || a.ClusterID == other.ClusterID && !unrelated {
+	if a.ClusterID == "" || (a.ClusterID == other.ClusterID && !unrelated) {
 		return false
 	}
 	return slices.ContainsFunc(a.Servers, func(s contract.Server) bool { return s.Name == other.Name && s.Address == other.Address })
@@ -78,9 +80,10 @@ func proof(key []byte, asked, leader *announcement) []byte {
 	return mac.Sum(nil)
 }
 
-// FindClaim calls back the servers of other clusters that have looked for this one since the last call, concurrently, and
-// returns the first valid claim.
-func (l *Locator) FindClaim(ctx context.Context) (Claim, bool) {
+// FindClaim calls back the servers of other clusters that have looked for this one since the last call, concurrently. It returns
+// the first claim with evidence, or else the verdict on one without. bootstrappedAt is the address at which this server has
+// bootstrapped its cluster.
+func (l *Locator) FindClaim(ctx context.Context, bootstrappedAt string) (Claim, belonging.Verdict) {
 	l.mu.Lock()
 	claimants := l.mu.claimants
 	l.mu.claimants = nil
@@ -91,20 +94,28 @@ func (l *Locator) FindClaim(ctx context.Context) (Claim, bool) {
 	defer calls.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	results := make(chan *Claim, len(claimants)) // one per call; never closed
+	results := make(chan *announcement, len(claimants)) // one per call; never closed
 	for _, s := range claimants {
 		calls.Go(func() { results <- l.challenge(ctx, s.Address) })
 	}
+	self := l.cfg.node(l.configured())
+	self.BootstrappedAt = bootstrappedAt
+	var verdict belonging.Verdict
 	for range claimants {
-		if claim := <-results; claim != nil {
-			return *claim, true
+		leader := <-results
+		if leader == nil {
+			continue
+		}
+		verdict = belonging.Decide(self, []belonging.Response{leader.responseAt(leader.Address)})
+		if verdict.Evidence != belonging.None {
+			return Claim{ClusterID: leader.ClusterID, Leader: contract.Server{Name: leader.Name, Address: leader.Address}, Servers: leader.Servers}, verdict
 		}
 	}
-	return Claim{}, false
+	return Claim{}, verdict
 }
 
-// challenge returns the claim of the server at an address, or nil unless it makes a valid one.
-func (l *Locator) challenge(ctx context.Context, address string) *Claim {
+// challenge returns the response of the server at an address, or nil unless that is a valid claim.
+func (l *Locator) challenge(ctx context.Context, address string) *announcement {
 	self := l.announce()
 	self.Challenge = rand.Text()
 	self.Lineage = new(l.claims.Lineage())
@@ -116,7 +127,7 @@ func (l *Locator) challenge(ctx context.Context, address string) *Claim {
 	if !a.claims(&self, l.claims.Keys()) {
 		return nil
 	}
-	return &Claim{ClusterID: a.ClusterID, Leader: contract.Server{Name: a.Name, Address: a.Address}, Servers: a.Servers}
+	return &a
 }
 
 // claims reports whether a response is a valid claim on the server that has asked, and has the given gossip keys.

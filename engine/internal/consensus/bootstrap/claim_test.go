@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
@@ -75,7 +76,8 @@ func TestClaim(t *testing.T) {
 			tc.caller.servers = []contract.Server{tc.lists(a)}
 			caller, b := tc.caller.listen(t, "b")
 			askAll(t.Context(), caller.mux, caller.announce(), []peernet.Peer{{Addr: a.Address}})
-			claim, ok := sought.FindClaim(t.Context())
+			claim, verdict := sought.FindClaim(t.Context(), a.Address)
+			ok := verdict.Evidence != belonging.None
 			if ok != tc.want || ok && !cmp.Equal(claim, Claim{ClusterID: "old", Leader: b, Servers: tc.caller.servers}) {
 				t.Errorf("got %+v, %t", claim, ok)
 			}
@@ -120,7 +122,7 @@ func TestSilentCallerDelaysNoClaim(t *testing.T) {
 		return errors.Is(err, os.ErrDeadlineExceeded) // the call is still open
 	}
 	sought.mu.claimants = []contract.Server{{Name: "x", Address: silent.Addr().String()}, b}
-	if _, ok := sought.FindClaim(t.Context()); !ok {
+	if _, verdict := sought.FindClaim(t.Context(), a.Address); verdict.Evidence == belonging.None {
 		t.Error("the leader was called only after the silent caller")
 	}
 }

@@ -24,14 +24,15 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Before its first start, a server whose configuration does not list all others contacts the addresses that it has, and
-// those that it learns. If it finds a cluster, it joins. Otherwise the expected number of servers bootstrap one
-// (quorum.Gather) and derive its ID. Until then, its stores belong to no cluster.
+// those that it learns. If it finds a cluster, it joins or waits, as belonging.Decide says. Otherwise the expected number of
+// servers bootstrap one (quorum.Gather) and derive its ID. Until then, its stores belong to no cluster.
 //
 // Request and response are each an announcement, framed like a hello, on a connection of kind peernet.KindDiscovery.
 
@@ -43,6 +44,10 @@ type announcement struct {
 	ClusterID string            `json:"cluster_id,omitempty"`
 	Servers   []contract.Server `json:"servers,omitempty"` // of the cluster
 	Known     []string          `json:"known,omitempty"`   // addresses of other servers without a cluster
+
+	Datacenter string `json:"datacenter,omitempty"`
+	// Configured is the retry_join of a server that has a cluster. It is sent only to one that has none.
+	Configured []string `json:"configured,omitempty"`
 
 	NodeID  string `json:"node_id,omitempty"`
 	StoreID string `json:"store_id,omitempty"` // as in Options
@@ -62,6 +67,14 @@ type announcement struct {
 	keyErr error
 }
 
+// responseAt returns the announcement as the response of the server at an address.
+func (a *announcement) responseAt(address string) belonging.Response {
+	return belonging.Response{
+		Server: contract.Server{Name: a.Name, Address: address}, Cluster: a.Cluster, ClusterID: a.ClusterID, Datacenter: a.Datacenter,
+		Servers: a.Servers, Known: a.Configured,
+	}
+}
+
 // discoveryRoute is the route of announcements.
 var discoveryRoute = peernet.Route{Kind: peernet.KindDiscovery}
 
@@ -74,8 +87,8 @@ type Founding struct {
 
 const (
 	gatherInterval = 250 * time.Millisecond
-	// twinInterval is the pause between two rounds while another server has this one's name.
-	twinInterval = time.Second
+	// refusedInterval is the pause between two rounds while the server may not join a cluster that it has found.
+	refusedInterval = time.Second
 	// bootstrapVoteTime is how long a server keeps its promise to bootstrap with a set of servers while one of them does
 	// not respond, or announces another set.
 	bootstrapVoteTime = 30 * time.Second
@@ -90,10 +103,22 @@ const (
 
 // Options describe the server that looks for its cluster.
 type Options struct {
-	Cluster, Node, NodeID, Version, AdvertiseAddress string
-	Logger                                           hclog.Logger
+	Cluster, Datacenter, Node, NodeID, Version, AdvertiseAddress string
+	Logger                                                       hclog.Logger
+	// Authenticates, if set, reports whether other nodes need a certificate or the gossip key. It must not block.
+	Authenticates func() bool
+	// Configured, if set, returns the addresses in the retry_join of a server that has a cluster. It must not block.
+	Configured func() []string
 	// StoreID is the ID of the server's first store. It is empty unless that store belongs to a cluster.
 	StoreID string
+}
+
+// node describes the server, with the addresses in its retry_join.
+func (o *Options) node(configured []string) *belonging.Node {
+	return &belonging.Node{
+		Self: contract.Server{Name: o.Node, Address: o.AdvertiseAddress}, Cluster: o.Cluster, Datacenter: o.Datacenter,
+		Configured: configured, Authenticated: o.Authenticates != nil && o.Authenticates(),
+	}
 }
 
 // A Gatherer finds the cluster of a server that has none. It is safe for concurrent use.
@@ -103,12 +128,14 @@ type Gatherer struct {
 
 	mu struct {
 		sync.Mutex
-		self      announcement
-		known     map[string]bool      // addresses of other servers without a cluster
-		callers   map[string]time.Time // when a server last contacted this one, by address
-		kept      map[string]bool      // addresses from Join, and of the servers that this one has promised to bootstrap with
-		responses []announcement       // of the last round
-		why       string               // the server is still waiting
+		self    announcement
+		known   map[string]bool      // addresses of other servers without a cluster
+		callers map[string]time.Time // when a server last contacted this one, by address
+		// kept has the addresses that are contacted in every round. The value is true for those from Join and from invitations,
+		// and false for the servers that this one has promised to bootstrap with.
+		kept      map[string]bool
+		responses []announcement // of the last round
+		why       string         // the server is still waiting
 
 		clusterCalled time.Time // when a server that has a cluster of this name last contacted this one
 	}
@@ -122,7 +149,7 @@ func NewGatherer(mux *peernet.Mux, cfg Options, expect int) *Gatherer {
 	g := &Gatherer{cfg: &cfg, mux: mux}
 	g.mu.self = announcement{
 		Founder: quorum.Founder{Name: cfg.Node, Address: cfg.AdvertiseAddress, Word: hex.EncodeToString(nonce), Expect: expect, Assists: true},
-		Cluster: cfg.Cluster, NodeID: cfg.NodeID, Version: cfg.Version,
+		Cluster: cfg.Cluster, Datacenter: cfg.Datacenter, NodeID: cfg.NodeID, Version: cfg.Version,
 	}
 	g.mu.callers = map[string]time.Time{}
 	g.mu.kept = map[string]bool{}
@@ -132,14 +159,14 @@ func NewGatherer(mux *peernet.Mux, cfg Options, expect int) *Gatherer {
 	return g
 }
 
-// Join checks that a server of this cluster's name responds at an address, and contacts it in every round from then on.
+// Join checks that a server of this cluster's name and datacenter responds at an address, and contacts it in every round from then on.
 func (g *Gatherer) Join(ctx context.Context, address string) error {
 	var a announcement
 	if err := g.mux.Exchange(ctx, peernet.Peer{Addr: address}, discoveryRoute, g.announce(), &a); err != nil {
 		return err
 	}
-	if a.Cluster != g.cfg.Cluster {
-		return errors.New(g.describeForeign(address, &a))
+	if why := g.refuses(address, &a); why != "" {
+		return errors.New(why)
 	}
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -150,8 +177,9 @@ func (g *Gatherer) Join(ctx context.Context, address string) error {
 	return nil
 }
 
-func (g *Gatherer) describeForeign(address string, a *announcement) string {
-	return fmt.Sprintf("%s belongs to the cluster %q, but this server belongs to %q", address, a.Cluster, g.cfg.Cluster)
+// refuses returns why this server never joins the one at an address, or the empty string.
+func (g *Gatherer) refuses(address string, a *announcement) string {
+	return g.cfg.node(nil).Refuses(new(a.responseAt(address)))
 }
 
 // Progress returns the other servers that responded in the last round, and what this one is waiting for.
@@ -171,11 +199,15 @@ const callerTTL = 10 * time.Second
 // handle responds to an announcement and remembers its sender: this server's address may be the only one that the others
 // know. A sender that has a cluster must invite this server, because it may only be looking for a member that had this address.
 func (g *Gatherer) handle(asked *announcement) announcement {
+	acceptable := g.refuses(asked.Address, asked) == ""
 	g.mu.Lock()
-	if len(g.mu.callers) < maxAddresses && asked.Address != "" && (asked.ClusterID == "" || asked.Invites) {
+	if len(g.mu.callers) < maxAddresses && asked.Address != "" && asked.ClusterID == "" {
 		g.mu.callers[asked.Address] = time.Now()
 	}
-	if asked.ClusterID != "" && asked.Cluster == g.cfg.Cluster {
+	if len(g.mu.kept) < maxAddresses && asked.Invites && acceptable {
+		g.mu.kept[asked.Address] = true
+	}
+	if asked.ClusterID != "" && acceptable {
 		g.mu.clusterCalled = time.Now()
 	}
 	g.mu.Unlock()
@@ -229,21 +261,21 @@ func (g *Gatherer) Run(ctx context.Context, join func(context.Context) []string)
 	began := time.Now()
 	complete := began // when all servers of the set last responded with it
 	for {
-		responses, foreign := g.round(ctx, join(ctx))
-		if i := slices.IndexFunc(responses, func(a announcement) bool { return a.ClusterID != "" }); i >= 0 {
-			member := &responses[i]
-			why := whyNotJoin(ctx, g.mux, *g.cfg, member.ClusterID, member.Servers)
-			if why == "" {
-				return g.joinExisting(member), ctx.Err()
-			}
-			g.report(why)
-			if !retry.Sleep(ctx, twinInterval) {
+		configured := join(ctx)
+		found := g.round(ctx, configured)
+		member, obstacle := g.findCluster(ctx, configured, found)
+		if member != nil {
+			return g.joinExisting(member), ctx.Err()
+		}
+		if obstacle != "" { // it must not bootstrap beside a cluster that may be its own
+			g.report(obstacle)
+			if !retry.Sleep(ctx, refusedInterval) {
 				return Founding{}, ctx.Err()
 			}
 			continue
 		}
 		var others []quorum.Founder
-		for _, a := range responses {
+		for _, a := range found.servers {
 			others = append(others, a.Founder)
 		}
 		self := g.announce()
@@ -257,7 +289,9 @@ func (g *Gatherer) Run(ctx context.Context, join func(context.Context) []string)
 		case step == quorum.Promise:
 			g.mu.self.Promised = true
 			for _, f := range others { // one that bootstraps first stops calling
-				g.mu.kept[f.Address] = true
+				if !g.mu.kept[f.Address] {
+					g.mu.kept[f.Address] = false
+				}
 			}
 		case self.Promised && time.Since(complete) > bootstrapVoteTime:
 			g.mu.self.Promised, g.mu.self.Set = false, nil
@@ -269,7 +303,7 @@ func (g *Gatherer) Run(ctx context.Context, join func(context.Context) []string)
 		if step == quorum.Promise {
 			continue // the others may have promised already
 		}
-		g.report(strings.Join(append([]string{why}, foreign...), "; "))
+		g.report(strings.Join(append([]string{why}, found.foreign...), "; "))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
@@ -287,54 +321,6 @@ func missing(set []string, others []quorum.Founder, self string) (n int) {
 		}
 	}
 	return n
-}
-
-// round contacts all addresses concurrently. foreign describes those that belong to another cluster.
-func (g *Gatherer) round(ctx context.Context, join []string) (responses []announcement, foreign []string) {
-	g.mu.Lock()
-	asked := map[string]bool{}
-	maps.DeleteFunc(g.mu.callers, func(_ string, at time.Time) bool { return time.Since(at) > callerTTL })
-	for _, address := range slices.Concat(join, slices.Collect(maps.Keys(g.mu.kept)), slices.Collect(maps.Keys(g.mu.known)), slices.Collect(maps.Keys(g.mu.callers))) {
-		if address != g.cfg.AdvertiseAddress && len(asked) < maxAddresses {
-			asked[address] = true
-		}
-	}
-	g.mu.Unlock()
-	var mu sync.Mutex
-	var wg sync.WaitGroup
-	for address := range asked {
-		wg.Go(func() {
-			var a announcement
-			err := g.mux.Exchange(ctx, peernet.Peer{Addr: address}, discoveryRoute, g.announce(), &a)
-			mu.Lock()
-			defer mu.Unlock()
-			switch {
-			case errors.Is(err, peernet.ErrKey):
-				foreign = append(foreign, err.Error())
-			case err != nil:
-				g.cfg.Logger.Debug("an address does not respond", "address", address, "error", err)
-			case a.Cluster != g.cfg.Cluster:
-				foreign = append(foreign, g.describeForeign(address, &a))
-			case a.Name == g.cfg.Node && a.Word == g.mu.self.Word: // this server, under another address
-			case !slices.ContainsFunc(responses, func(b announcement) bool { return a.Name == b.Name && a.Word == b.Word }):
-				responses = append(responses, a)
-			}
-		})
-	}
-	wg.Wait()
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.mu.responses = responses
-	g.mu.known = map[string]bool{}
-	for _, a := range responses {
-		for _, address := range append(a.Known, a.Address) {
-			if address != "" && address != g.cfg.AdvertiseAddress {
-				g.mu.known[address] = true
-			}
-		}
-	}
-	slices.Sort(foreign)
-	return responses, foreign
 }
 
 // joinExisting joins an existing cluster. A slow founder is already in its list, and bootstraps the log with the others.

@@ -57,7 +57,7 @@ func NewLocator(mux *peernet.Mux, cfg Options, servers func() []contract.Server,
 func (l *Locator) announce() announcement {
 	return announcement{
 		Founder: quorum.Founder{Name: l.cfg.Node, Address: l.cfg.AdvertiseAddress},
-		Cluster: l.cfg.Cluster, ClusterID: l.mux.ClusterID(), Servers: l.servers(), StoreID: l.cfg.StoreID,
+		Cluster: l.cfg.Cluster, Datacenter: l.cfg.Datacenter, ClusterID: l.mux.ClusterID(), Servers: l.servers(), StoreID: l.cfg.StoreID,
 	}
 }
 
@@ -65,12 +65,24 @@ func (l *Locator) announce() announcement {
 func (l *Locator) handle(asked *announcement) announcement {
 	self := l.announce()
 	l.handleForeign(asked, &self)
+	if asked.ClusterID == "" {
+		configured := l.configured()
+		self.Configured = configured[:min(len(configured), maxAddresses)]
+	}
 	if asked.ClusterID == self.ClusterID && slices.ContainsFunc(self.Servers, named(asked.Name)) {
 		l.mu.Lock()
 		defer l.mu.Unlock()
 		l.mu.callers[asked.Name] = asked.Address
 	}
 	return self
+}
+
+// configured returns the addresses in this server's retry_join.
+func (l *Locator) configured() []string {
+	if l.cfg.Configured == nil {
+		return nil
+	}
+	return l.cfg.Configured()
 }
 
 func named(name string) func(contract.Server) bool {
@@ -83,7 +95,7 @@ func (l *Locator) Invite(ctx context.Context, address string) bool {
 	self.Invites = true
 	var a announcement
 	err := l.mux.Exchange(ctx, peernet.Peer{Addr: address}, discoveryRoute, self, &a)
-	return err == nil && a.Cluster == self.Cluster && a.ClusterID == ""
+	return err == nil && a.ClusterID == "" && l.cfg.node(nil).Refuses(new(a.responseAt(address))) == ""
 }
 
 // Locate returns those of the missing servers that have moved, with their confirmed addresses. Each of the sources returns

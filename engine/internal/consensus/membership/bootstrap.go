@@ -125,6 +125,9 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 			if err := m.createLog(level); err != nil {
 				return fmt.Errorf("bootstrapping the log: %w", err)
 			}
+			if m.opts.OnBootstrap != nil {
+				m.opts.OnBootstrap()
+			}
 			err := m.run(m.node) // before setState, because a new server has no vote floor to restore
 			m.setState(quorum.Bootstrapped)
 			return err

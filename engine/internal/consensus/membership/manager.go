@@ -49,6 +49,8 @@ type Options struct {
 	NodeID, Version, Locality string
 	// ACLPolicy returns the default policy in a state, or the empty string if ACLs are disabled.
 	ACLPolicy func(*kv.StateMachine) string
+	// OnBootstrap, if set, is called when this server has bootstrapped the log together with the others.
+	OnBootstrap func()
 	// Settings, if set, returns the cluster settings.
 	Settings func() kv.Settings
 }

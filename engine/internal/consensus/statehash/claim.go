@@ -16,6 +16,14 @@ import (
 // Yield quarantines a partition because its server is a member of another cluster.
 func (c *Checker) Yield(to divergence.Claim) { c.impose(to.Quarantine()) }
 
+// YieldsTo returns the ID of the cluster whose claim has quarantined the partition, or the empty string.
+func (c *Checker) YieldsTo() string {
+	if q := c.quarantined.Load(); q != nil && q.Claim != nil {
+		return q.Claim.ClusterID
+	}
+	return ""
+}
+
 // RecordRejoin durably quarantines a halted partition with a claim that PendingRejoin returns. A release that does not know the
 // claim keeps the quarantine, so no write can follow the decision.
 func (c *Checker) RecordRejoin(to divergence.Claim) error {

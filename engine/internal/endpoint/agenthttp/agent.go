@@ -34,6 +34,7 @@ type Backend interface {
 type Config struct {
 	Backend             Backend
 	Joiner              Joiner // nil on a server
+	Mover               Mover  // likewise
 	Others              *prepared.Others
 	Metrics, Prometheus http.Handler
 	Addresses           Addresses

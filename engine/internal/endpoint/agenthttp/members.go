@@ -137,6 +137,12 @@ type Joiner interface {
 	JoinCluster(ctx context.Context, address string) error
 }
 
+// Mover is a Backend that an operator can move to another cluster.
+type Mover interface {
+	// MoveToCluster abandons the node's cluster for that of the server at host:port.
+	MoveToCluster(ctx context.Context, address string) error
+}
+
 // Leaver is a Backend that can leave its cluster and rejoin it later.
 type Leaver interface {
 	// Leave gives up every role that the cluster can spare and notifies the other nodes. The error describes what the
@@ -171,15 +177,12 @@ func (e *Endpoints) Join(w http.ResponseWriter, r *http.Request, p *request.Para
 		return request.BadRequest("Missing address to join")
 	case p.WAN:
 		return errNoWAN
+	case p.OtherCluster && e.cfg.Mover == nil:
+		return request.BadRequest("only a client node can move to another cluster. To move a server, stop it, move its data aside, and change its retry_join")
 	}
 	var failures []string
 	for _, address := range withPorts(p.Rest, e.cfg.GossipPort) {
-		var err error
-		if pool == nil {
-			err = e.cfg.Joiner.JoinCluster(r.Context(), address)
-		} else {
-			_, err = pool.Join([]gossip.Seed{{Address: address}})
-		}
+		err := e.join(r.Context(), pool, address, p.OtherCluster)
 		if err == nil {
 			w.WriteHeader(http.StatusOK)
 			return nil
@@ -187,6 +190,25 @@ func (e *Endpoints) Join(w http.ResponseWriter, r *http.Request, p *request.Para
 		failures = append(failures, fmt.Sprintf("%s: %v", address, err))
 	}
 	return request.Error(http.StatusInternalServerError, "no cluster member responds at "+strings.Join(failures, "; or at "))
+}
+
+// join joins the node at one address. pool may be nil.
+func (e *Endpoints) join(ctx context.Context, pool *gossip.Pool, address string, otherCluster bool) error {
+	switch {
+	case otherCluster:
+		return e.cfg.Mover.MoveToCluster(ctx, address)
+	case pool == nil:
+		return e.cfg.Joiner.JoinCluster(ctx, address)
+	}
+	_, err := pool.Join([]gossip.Seed{{Address: address}})
+	if err == nil || e.cfg.Joiner == nil {
+		return err
+	}
+	// The address may be that of another cluster, which may have replaced the node's.
+	if reason := e.cfg.Joiner.JoinCluster(ctx, address); reason == nil || errors.Is(reason, contract.ErrRefused) {
+		return reason
+	}
+	return err
 }
 
 // ForceLeave is PUT /v1/agent/force-leave/NODE.

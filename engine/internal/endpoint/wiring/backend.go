@@ -30,6 +30,7 @@ type Client interface {
 	agenthttp.Hoster
 	agenthttp.Joiner
 	agenthttp.Leaver
+	agenthttp.Mover
 	operatorhttp.ReadinessReporter
 	request.Status
 	Gossip() *gossip.Pool
@@ -39,6 +40,7 @@ type Client interface {
 type Backend struct {
 	methods Server
 	joiner  agenthttp.Joiner // nil on a server
+	mover   agenthttp.Mover  // nil unless it is a client node
 	lacks   request.Capability
 }
 
@@ -48,7 +50,7 @@ func ForServer(s Server) Backend { return Backend{methods: s} }
 // ForClient returns the Backend of a client node.
 func ForClient(c Client) Backend {
 	const has = request.HostInfo | request.Leave
-	return Partial(clientMethods{Client: c}, c, ^has)
+	return Backend{methods: clientMethods{Client: c}, joiner: c, mover: c, lacks: ^has}
 }
 
 type clientMethods struct {

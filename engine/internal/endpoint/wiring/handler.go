@@ -144,7 +144,7 @@ func NewHandler(cfg Config) http.Handler {
 		Catalog: cataloghttp.New(node, guard, reader, held, others, cfg.Cache),
 		ACL:     aclhttp.New(node, guard, reader),
 		Agent: agenthttp.New(node, guard, reader, agenthttp.Config{
-			Backend: backend, Joiner: joiner, Others: others, Metrics: cfg.Metrics, Prometheus: cfg.Prometheus,
+			Backend: backend, Joiner: joiner, Mover: cfg.Backend.mover, Others: others, Metrics: cfg.Metrics, Prometheus: cfg.Prometheus,
 			Addresses: cfg.Addresses, GossipPort: cfg.GossipPort, Drainer: cfg.Drainer, Reload: cfg.Reload, Stop: cfg.Stop, Diagnostics: cfg.Diagnostics,
 		}),
 		Operator: operatorhttp.New(node, guard, reader, operatorhttp.Config{

@@ -37,6 +37,8 @@ type Options struct {
 	// Opened returns a channel that is closed once the cluster's setup is complete. Scheduled backups wait for it, because
 	// an earlier one would be empty. It may be nil.
 	Opened func() <-chan struct{}
+	// OnForeignRestore, if set, is called after the backup of another cluster was restored.
+	OnForeignRestore func(clusterID string)
 	// Usage returns the size of the server's data and its quota. If it is nil, there is no quota.
 	Usage func() *api.DataUsage
 	// Memory is how many bytes the server may use, or 0 if that is unknown.

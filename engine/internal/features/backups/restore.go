@@ -129,6 +129,9 @@ func (bs *Backups) run(ctx context.Context, r io.Reader, restore *restore) error
 		}
 		done++
 	}
+	if done > 0 && m.ClusterID != bs.opts.ClusterID && bs.opts.OnForeignRestore != nil {
+		bs.opts.OnForeignRestore(m.ClusterID)
+	}
 	return nil
 }
 

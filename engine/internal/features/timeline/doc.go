@@ -13,7 +13,7 @@
 //     Changes of keys are summed up as runs (runs.go). The changes that clients have requested also go to the audit log
 //     (audit.go). Below level 16, only the server that received a request knows its author, and adds that.
 //   - The server's own status, once per second (observe.go). Each finding of package health becomes a span.
-//   - The server's start, exit and repairs (timeline.go).
+//   - The server's start, exit and repairs (timeline.go), and where the cluster and its nodes come from (origin.go).
 //
 // A server that has news sends its changes to the others, and receives theirs (share.go). They therefore know what happened
 // to a server that has lost its disk. A read does the same first. An idle cluster sends and writes nothing.

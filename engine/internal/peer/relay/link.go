@@ -149,6 +149,15 @@ func (r *Relay) verdictOf(server string) verdict {
 	return verdict{}
 }
 
+// heardAt returns a recent time at which a server has certainly worked.
+func (r *Relay) heardAt(server string) time.Time {
+	presumed := r.aliveAt(server).Add(-pingAfter) // aliveAt forgives that much silence
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	l := r.linkLocked(server)
+	return slices.MaxFunc([]time.Time{presumed, l.answered, l.responded}, time.Time.Compare)
+}
+
 // aliveAt returns the latest time at which a server is presumed to have worked.
 func (r *Relay) aliveAt(server string) time.Time {
 	r.mu.Lock()

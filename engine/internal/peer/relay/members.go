@@ -38,13 +38,13 @@ type Members struct {
 	// OnChange, if set, is called after the list or its names have changed. It must not block.
 	OnChange func()
 
-	list        atomic.Pointer[[]string]
-	names       atomic.Pointer[map[string]string]
-	ready       atomic.Bool
-	reached     atomic.Bool               // some member responded at the last check
-	absentSince atomic.Pointer[time.Time] // nil if reached
-	trusted     map[string]bool           // by address that search has found; used by Run only
-	changed     time.Time                 // when the list last changed; likewise
+	list     atomic.Pointer[[]string]
+	names    atomic.Pointer[map[string]string]
+	reached  atomic.Bool               // some member responded at the last check
+	serving  atomic.Pointer[string]    // the member that was ready at the last check, or nil
+	servedAt atomic.Pointer[time.Time] // as of when the last one stopped being ready; nil before that
+	trusted  map[string]bool           // by address that search has found; used by Run only
+	changed  time.Time                 // when the list last changed; likewise
 }
 
 // List returns the members' addresses, in this node's order of preference.
@@ -64,14 +64,20 @@ func (m *Members) Names() map[string]string {
 }
 
 // Ready reports whether a member was ready at the last check. It does not block.
-func (m *Members) Ready() bool { return m.ready.Load() }
+func (m *Members) Ready() bool { return m.serving.Load() != nil }
 
-// Absent returns how long no member has responded, or 0 if one did at the last check. It does not block.
-func (m *Members) Absent() time.Duration {
-	if since := m.absentSince.Load(); since != nil {
-		return max(time.Since(*since), 1)
+// Reached reports whether a member responded at the last check. It does not block.
+func (m *Members) Reached() bool { return m.reached.Load() }
+
+// ServedAt returns a recent time at which a member was certainly still ready, or the zero time if none has been. It does not block.
+func (m *Members) ServedAt() time.Time {
+	if server := m.serving.Load(); server != nil {
+		return m.Relay.heardAt(*server)
 	}
-	return 0
+	if at := m.servedAt.Load(); at != nil {
+		return *at
+	}
+	return time.Time{}
 }
 
 // Run keeps the list current, and the relay on a preferred server, until ctx is canceled.
@@ -88,12 +94,12 @@ func (m *Members) Run(ctx context.Context) {
 	for ctx := InBackground(ctx); ctx.Err() == nil; {
 		changed := r.Changed()
 		server, h := r.choose(ctx, nil)
-		m.ready.Store(h == ready)
 		m.reached.Store(h != down)
-		if h != down {
-			m.absentSince.Store(nil)
+		if h == ready {
+			m.serving.Store(&server)
 		} else {
-			m.absentSince.CompareAndSwap(nil, new(time.Now()))
+			m.servedAt.Store(new(m.ServedAt()))
+			m.serving.Store(nil)
 		}
 		var due <-chan time.Time
 		if h == ready {

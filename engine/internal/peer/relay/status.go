@@ -28,6 +28,10 @@ import (
 const (
 	// StatusPath is served only on the streams of client nodes. Releases before 0.5.0 respond with 404.
 	StatusPath = "/_link/status"
+	// AddressesPath lists the addresses of the servers, and those in the responding server's retry_join.
+	AddressesPath = "/_link/addresses"
+	// MovePath receives a belonging.Move from a client node, for the timeline.
+	MovePath = "/_link/move"
 	// The query of StatusPath asks for keep-alives, and for a stream of longStatusTime. Release 0.5.0 ignores both.
 	keepAliveParameter, longParameter = "keep-alive", "long"
 	// statusTime is how long a stream of statuses lasts. Together with promptWithin, slowAfter and the wait of Relay.choose, it

@@ -49,6 +49,8 @@ type Options struct {
 	frontend.Options
 	// Cluster is the expected name of the cluster, or empty.
 	Cluster, ConfigHash string
+	// RequiredDatacenter is the configured datacenter. If it is empty, the node keeps to that of its first cluster.
+	RequiredDatacenter string
 	// RunningConfig, if set, returns the configuration for /_status/stores.
 	RunningConfig func() *api.RunningConfig
 	// Dir is where the node keeps its services, the ACL mode and the members that it knows, or empty.
@@ -68,7 +70,7 @@ type Options struct {
 // Client is a client node. It holds no data, takes part in gossip, and serves the whole API by relaying requests to the
 // servers. If a server fails, the next one receives the request, and a write is applied once.
 //
-// Shutdown stops its goroutines. They track and save the servers, watch for a rebuilt cluster, join the gossip, learn and save the
+// Shutdown stops its goroutines. They track and save the servers, watch for a rebuilt cluster, report a move, join the gossip, learn and save the
 // ACL mode, update the views, and follow a move from Consul.
 type Client struct {
 	cfg     Options
@@ -90,13 +92,17 @@ type Client struct {
 	move  *consulfront.Front
 	agent *consulfront.Agent
 
-	joined      atomic.Pointer[string] // the address of the last JoinCluster
-	retry       chan struct{}          // from JoinCluster to run; depth 1; never closed
-	remembered  func() []string        // the members' addresses from before the start
-	known       knownCluster           // likewise, its cluster
-	replaced    atomic.Bool            // another cluster has replaced that one, possibly at the same addresses
-	refused     chan struct{}          // from dial to watchForRebuild; depth 1; never closed
-	listChanged chan struct{}          // from the relay to rememberServers; likewise
+	joined      atomic.Pointer[string]       // the address of the last JoinCluster
+	retry       chan struct{}                // from JoinCluster to run; depth 1; never closed
+	remembered  func() []string              // the members' addresses from before the start
+	known       atomic.Pointer[knownCluster] // the node's cluster; only run changes it, and only before it tracks the servers
+	doubt       atomic.Pointer[api.Problem]  // about another cluster that the last survey has found
+	refused     chan struct{}                // from dial to watchForRebuild; depth 1; never closed
+	listChanged chan struct{}                // from the relay to rememberServers; likewise
+
+	saving     sync.Mutex   // held while knownFile is written; guards the next two fields
+	saved      knownCluster // the content of that file
+	restarting bool         // it has the cluster of the next start
 
 	ctx    context.Context // canceled by Shutdown
 	cancel context.CancelFunc
@@ -127,10 +133,7 @@ func (c *Client) start() error {
 	}
 	c.access = &tokenCache{owner: c.cfg.OwnerToken, node: c.cfg.Node, config: c.cfg.Restrictions.ACL}
 	c.rememberMode()
-	var err error
-	if c.known, err = readKnown(c.cfg.Dir); err != nil {
-		c.log.Warn("cannot read the former list of servers: this node needs a server of retry_join", "error", err)
-	}
+	c.recallCluster()
 	c.servers = &relay.Members{Node: c.cfg.Node, Seeds: c.seeds, Gossiped: c.gossipedServers, OnChange: func() { notify(c.listChanged) }}
 	transport := relay.NewTransport(c.ctx, c.dial)
 	c.relay = &relay.Relay{

@@ -4,12 +4,20 @@
 package clientnode
 
 import (
+	"bytes"
 	"context"
+	"encoding/json"
 	"errors"
+	"fmt"
+	"net/http"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // AwaitsJoin implements httpapi.Joiner.
@@ -19,7 +27,7 @@ func (c *Client) AwaitsJoin() bool {
 
 // JoinCluster implements httpapi.Joiner. If the server has no cluster yet, the node joins as soon as it has one.
 func (c *Client) JoinCluster(ctx context.Context, address string) error {
-	_, err := c.anyClusterAt(address)
+	server, err := c.acceptableAt(address)
 	early := errors.Is(err, peernet.ErrNoCluster)
 	if err != nil && !early {
 		return err
@@ -28,6 +36,9 @@ func (c *Client) JoinCluster(ctx context.Context, address string) error {
 	notify(c.retry)
 	if early {
 		return nil
+	}
+	if own := c.known.Load().ID; own != "" && own != server.ClusterID {
+		return c.checkSuccessor(ctx, server)
 	}
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -48,4 +59,88 @@ func (c *Client) JoinCluster(ctx context.Context, address string) error {
 			return context.Canceled
 		}
 	}
+}
+
+// acceptableAt returns the response of the server at an address, unless the node may never join its cluster.
+func (c *Client) acceptableAt(address string) (belonging.Response, error) {
+	server, err := c.anyClusterAt(address, false)
+	if err != nil {
+		return server, err
+	}
+	if why := c.describe(nil).Refuses(&server); why != "" {
+		return server, fmt.Errorf("%w: %s", contract.ErrRefused, why)
+	}
+	return server, nil
+}
+
+// checkSuccessor returns an error unless the node is about to follow the cluster of a server. A join alone does not move it,
+// because scripts repeat theirs whenever a node has no server, and their addresses may be outdated.
+func (c *Client) checkSuccessor(ctx context.Context, server belonging.Response) error {
+	configured := c.configured(ctx)
+	self := c.describe(configured)
+	self.Former.Absent = belonging.Patience // the search waits for that itself
+	found, _ := c.survey(c.withKnownServers(configured), self, func(address string) (belonging.Response, error) {
+		return c.anyClusterAt(address, false)
+	})
+	if found.Evidence != belonging.None && found.ClusterID == server.ClusterID {
+		return nil
+	}
+	return fmt.Errorf("%w: %s belongs to the cluster with the ID %s, but this node belongs to %s. To move it, run holdfast join -other-cluster %s",
+		contract.ErrRefused, server.Address, server.ClusterID, self.Former.ID, server.Address)
+}
+
+// MoveToCluster implements agenthttp.Mover.
+func (c *Client) MoveToCluster(ctx context.Context, address string) error {
+	server, err := c.acceptableAt(address)
+	if err != nil {
+		return err
+	}
+	if own := c.known.Load().ID; own == "" || own == server.ClusterID {
+		return c.JoinCluster(ctx, address)
+	}
+	if c.cfg.Dir == "" {
+		return fmt.Errorf("%w: this node has no data_dir in which to record a move: change its retry_join, and restart it", contract.ErrRefused)
+	}
+	found := finding{belonging.Verdict{Evidence: belonging.Chosen, ClusterID: server.ClusterID}, []belonging.Response{server}}
+	if err := c.saveForRestart(c.successorOf(found, c.configured(ctx))); err != nil {
+		return fmt.Errorf("the node stays in its cluster, because it cannot record the move: %w", err)
+	}
+	c.front.RestartInOtherCluster(server.ClusterID, string(belonging.Chosen))
+	return nil
+}
+
+// reportMove tells a server of a recent move, for the timeline. It returns when one has responded.
+func (c *Client) reportMove() {
+	move := c.known.Load().Moved
+	if len(move.Problems(time.Now())) == 0 {
+		return
+	}
+	for pauses := (retry.Backoff{Min: seedPatience, Max: time.Minute}); retry.Sleep(c.ctx, pauses.Next()); {
+		for _, server := range c.servers.List() {
+			err := c.sendMove(server, move)
+			if err == nil {
+				return
+			}
+			c.log.Debug("cannot report the move of this node", "server", server, "error", err)
+		}
+	}
+}
+
+// sendMove returns an error if the server does not respond.
+func (c *Client) sendMove(server string, move belonging.Move) error {
+	ctx, cancel := context.WithTimeout(c.ctx, peernet.HandshakeTimeout)
+	defer cancel()
+	body, err := json.Marshal(move)
+	if err != nil {
+		return err
+	}
+	req, err := http.NewRequestWithContext(ctx, http.MethodPut, "http://"+server+relay.MovePath, bytes.NewReader(body))
+	if err != nil {
+		return err
+	}
+	resp, err := c.relay.Transport.RoundTrip(req)
+	if err != nil {
+		return err
+	}
+	return resp.Body.Close()
 }

@@ -4,26 +4,32 @@
 package clientnode
 
 import (
+	"crypto/sha256"
 	"errors"
 	"fmt"
 	"io/fs"
-	"maps"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
 // knownFile, in the node's directory, has the cluster that the node last belonged to:
 //
-//	{"version": 1, "cluster_id": "…", "servers": ["10.0.0.2:8300"], "names": {"10.0.0.2:8300": "b"}, "configured": ["10.0.0.1:8300"]}
+//	{"version": 1, "cluster_id": "…", "servers": ["10.0.0.2:8300"], "names": {"10.0.0.2:8300": "b"}, "configured": ["10.0.0.1:8300"],
+//	 "retry_join_sha256": "…", "datacenter": "dc1", "served_at": "…", "moved": {"from": "…", "at": "…", "because": "…"}}
 //
 // It is replaced atomically. A damaged file is treated as missing.
 const knownFile = "known-cluster.json"
 
 const knownVersion = 1
+
+// servedInterval is how often the file is written only to keep its ServedAt recent.
+const servedInterval = 10 * time.Minute
 
 // knownCluster is the content of knownFile.
 type knownCluster struct {
@@ -33,18 +39,34 @@ type knownCluster struct {
 	Servers []string `json:"servers"`
 	// Names has the node names of those servers, by address.
 	Names map[string]string `json:"names,omitempty"`
-	// Configured are the addresses that the node's configuration gave when it found that cluster. It is empty if their lookup
-	// failed then, so that a later start prefers a cluster at the configured addresses.
+	// Configured are the addresses that the node's configuration gave when it found that cluster, and RetryJoin is the digest of
+	// the entries that they came from.
 	Configured []string `json:"configured"`
+	RetryJoin  string   `json:"retry_join_sha256,omitempty"`
+
+	Datacenter string `json:"datacenter,omitempty"`
+	// ServedAt is as in belonging.Former.
+	ServedAt time.Time `json:"served_at,omitzero"`
+	// Moved is the move that has brought the node to that cluster, or zero.
+	Moved belonging.Move `json:"moved,omitzero"`
 }
 
-// wasRedirected reports whether the configured addresses have nothing in common with those that led to the cluster. An operator may
-// then have moved the node to another cluster on purpose.
-func (k *knownCluster) wasRedirected(configured []string) bool {
+// wasRedirected reports whether an operator has changed retry_join, so that it has nothing in common with the addresses of the
+// cluster. The addresses alone do not show that, because a host name or a cloud's tags may lead anywhere.
+func (k *knownCluster) wasRedirected(configured []string, retryJoin string) bool {
 	shared := slices.ContainsFunc(configured, func(address string) bool {
 		return slices.Contains(k.Configured, address) || slices.Contains(k.Servers, address)
 	})
-	return len(configured) > 0 && !shared
+	return retryJoin != k.RetryJoin && len(configured) > 0 && !shared
+}
+
+// retryJoinDigest identifies the entries of retry_join, which may contain credentials. It is empty without entries.
+func (c *Client) retryJoinDigest() string {
+	entries := slices.Sorted(slices.Values(slices.Concat(c.cfg.Gossip.Join, c.cfg.Gossip.Entries)))
+	if len(entries) == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%x", sha256.Sum256([]byte(strings.Join(entries, "\n"))))
 }
 
 func readKnown(dir string) (knownCluster, error) {
@@ -76,40 +98,4 @@ func (k knownCluster) write(dir string) error {
 		return err
 	}
 	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, knownFile), append(text, '\n'))
-}
-
-// rememberServers keeps knownFile current until the node stops.
-func (c *Client) rememberServers(configured []string) {
-	saved := c.known
-	for {
-		var retry <-chan time.Time
-		now := knownCluster{ID: c.front.Mux().ClusterID(), Servers: c.servers.List(), Names: c.knownNames(), Configured: configured}
-		same := now.ID == saved.ID && slices.Equal(now.Servers, saved.Servers) && slices.Equal(now.Configured, saved.Configured)
-		same = same && maps.Equal(now.Names, saved.Names)
-		if len(now.Servers) > 0 && !same {
-			if err := now.write(c.cfg.Dir); err != nil {
-				c.log.Warn("cannot save the list of servers: after a restart, this node needs a server of retry_join", "error", err)
-				retry = time.After(saveRetry)
-			} else {
-				saved = now
-			}
-		}
-		select {
-		case <-c.listChanged:
-		case <-retry:
-		case <-c.ctx.Done():
-			return
-		}
-	}
-}
-
-// rememberSuccessor records the cluster that has replaced the node's, so that the next start does not wait for the former one again.
-func (c *Client) rememberSuccessor(id string, configured []string) {
-	if c.cfg.Dir == "" {
-		return
-	}
-	next := knownCluster{ID: id, Servers: c.withKnownServers(nil), Names: c.knownNames(), Configured: slices.Sorted(slices.Values(configured))}
-	if err := next.write(c.cfg.Dir); err != nil {
-		c.log.Warn("cannot save the ID of the new cluster: the next start first looks for the former one", "error", err)
-	}
 }

@@ -18,7 +18,7 @@ func (c *Client) newViews() *views.Store {
 
 // viewProblems reports that the node answers from views that no server updates.
 func (c *Client) viewProblems(held *api.Views) []api.Problem {
-	if held == nil || held.Server != "" || c.servers.Absent() == 0 {
+	if held == nil || held.Server != "" || c.servers.Reached() {
 		return nil
 	}
 	return []api.Problem{{

@@ -113,7 +113,9 @@ type Frontend struct {
 	support *diagnostics.Service
 	wan     *wan.Pool // nil without a WAN port
 	gossip  atomic.Pointer[gossip.Pool]
-	names   atomic.Pointer[dnsserver.Source]
+	// configured is what gossip's join addresses last resolved to.
+	configured atomic.Pointer[[]string]
+	names      atomic.Pointer[dnsserver.Source]
 	// explainer is nil until StartDNS, which may follow the first request.
 	explainer atomic.Pointer[dnsserver.Explainer]
 

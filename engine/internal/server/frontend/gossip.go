@@ -22,6 +22,8 @@ type Gossip struct {
 	// Lookup, if set, finds more addresses, from DNS or cloud labels. It is called repeatedly, and must return when ctx is
 	// done.
 	Lookup func(ctx context.Context) []string
+	// Entries are the entries of retry_join that Lookup resolves. A client node uses them only to notice that they were changed.
+	Entries []string
 	// AwaitJoin is for a client node without Join and Lookup. It uses the members that it remembers, or else waits for
 	// PUT /v1/agent/join.
 	AwaitJoin bool
@@ -54,6 +56,14 @@ func JoinAddresses(ctx context.Context, g *Gossip) []string {
 		all = append(all, g.Lookup(ctx)...)
 	}
 	return all
+}
+
+// Configured returns the result of gossip's latest call of JoinAddresses. It does not block.
+func (f *Frontend) Configured() []string {
+	if configured := f.configured.Load(); configured != nil {
+		return *configured
+	}
+	return nil
 }
 
 // A Role is the value of the gossip tag "role", as in Consul.
@@ -110,7 +120,9 @@ func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string
 			for _, s := range servers() {
 				all = append(all, gossip.Seed{Name: s.Name, Address: s.Address})
 			}
-			for _, address := range JoinAddresses(ctx, g) {
+			configured := JoinAddresses(ctx, g)
+			f.configured.Store(&configured)
+			for _, address := range configured {
 				all = append(all, gossip.Seed{Address: address})
 			}
 			return all

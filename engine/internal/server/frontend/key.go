@@ -180,9 +180,12 @@ func (f *Frontend) keyProblem() *api.Problem {
 	}, older...)
 }
 
+// AuthenticatesPeers reports whether every other node must have a certificate, or prove the gossip key.
+func (f *Frontend) AuthenticatesPeers() bool { return f.opts.Security != nil || f.requiresKey() }
+
 // Unauthenticated reports whether other machines can use the server port with neither a certificate nor the gossip key.
 func (f *Frontend) Unauthenticated() bool {
-	if f.opts.Security != nil || !f.opts.Listeners.Plaintext || f.requiresKey() {
+	if f.AuthenticatesPeers() || !f.opts.Listeners.Plaintext {
 		return false
 	}
 	host, _, _ := net.SplitHostPort(f.opts.ServerAddress) // validated

@@ -2,7 +2,8 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package links is a server's end of the lasting streams on a client node's connection: the server's status (status.go) and the
-// node's views (views.go). Package relay is the other end. The package stores nothing.
+// node's views (views.go). Package relay is the other end. It also serves a node's search for its cluster (search.go). The package
+// stores nothing.
 package links
 
 import (
@@ -14,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/publisher"
@@ -31,6 +33,10 @@ type Server interface {
 type Config struct {
 	Server Server
 	Views  *publisher.Publisher
+	// Addresses returns those of the servers, and those in this server's retry_join. It must not block.
+	Addresses func() []string
+	// OnMove is called when a client node reports that it has come from another cluster.
+	OnMove func(node string, move belonging.Move)
 	// Draining is canceled when the server begins to stop.
 	Draining context.Context
 }
@@ -68,14 +74,24 @@ func (c Config) Wrap(node *wiring.Config, next http.Handler) http.Handler {
 
 // ServeHTTP implements http.Handler.
 func (h *handler) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	if forApplication(r) {
+		h.next.ServeHTTP(w, r)
+		return
+	}
 	var serve http.HandlerFunc
 	switch r.URL.Path {
+	case relay.AddressesPath:
+		h.serveAddresses(w)
+		return
+	case relay.MovePath:
+		h.serveMove(w, r)
+		return
 	case relay.StatusPath:
 		serve = h.serveStatus
 	case viewproto.StreamPath:
 		serve = h.serveViews
 	}
-	if serve == nil || r.ProtoMajor != 2 || forApplication(r) {
+	if serve == nil || r.ProtoMajor != 2 {
 		h.next.ServeHTTP(w, r)
 		return
 	}

@@ -1,0 +1,91 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package belonging
+
+import (
+	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+)
+
+// first decides for a node that remembers no cluster. Its retry_join is the operator's word, but an entry may be outdated, and
+// lead to a neighbour that happens to respond first or alone.
+func (n *Node) first(clusters []cluster, responses []Response) Verdict {
+	verdict := n.configuredCluster(clusters, responses)
+	chosen := filter(clusters, func(c cluster) bool { return slices.ContainsFunc(c, func(r *Response) bool { return r.Chosen }) })
+	if len(chosen) == 1 && verdict.Evidence != MostAddresses { // a script of a neighbour may have chosen an outdated address
+		return chosen[0].accept(Chosen)
+	}
+	return verdict
+}
+
+// configuredCluster returns the cluster that the node's retry_join stands for. It reorders clusters.
+func (n *Node) configuredCluster(clusters []cluster, responses []Response) Verdict {
+	slices.SortStableFunc(clusters, func(a, b cluster) int { return len(n.addressesOf(b)) - len(n.addressesOf(a)) })
+	best := clusters[0]
+	held, rivals := n.addressesOf(best), 0
+	for _, c := range clusters[1:] {
+		rivals += len(n.addressesOf(c))
+	}
+	if len(held) <= rivals {
+		return best.doubt("another cluster responds at " + clusters[1][0].Address)
+	}
+
+	configured := slices.Compact(slices.Sorted(slices.Values(n.Configured)))
+	leading, open := 0, 0
+	for _, address := range configured {
+		switch {
+		case held[address]:
+			leading++
+		case n.mayHaveOwnCluster(address, responses):
+			open++
+		}
+	}
+	// Of two addresses one must suffice, because a host name may have one of each IP version.
+	oneOfMany := len(held) == 1 && open > 0 && len(configured) > 2
+	switch {
+	case 2*leading > len(configured):
+		return best.accept(MostAddresses)
+	case oneOfMany && !n.Authenticated:
+		return best.doubt("it knows none of the other addresses in retry_join, which may be those of this node's own cluster")
+	}
+	return best.accept(OnlyCluster)
+}
+
+// mayHaveOwnCluster reports whether a configured address may lead to the node's cluster later: nothing responds there, or an empty
+// server with which this one may bootstrap it.
+func (n *Node) mayHaveOwnCluster(address string, responses []Response) bool {
+	i := slices.IndexFunc(responses, func(r Response) bool { return r.Address == address })
+	switch {
+	case address == n.Self.Address:
+		return false
+	case i < 0:
+		return true
+	}
+	return n.Founder && responses[i].ClusterID == ""
+}
+
+// addressesOf returns the addresses that connect the node with a cluster: those at which the cluster has responded, those of
+// the node's configuration that the cluster knows too, and the node's own if the cluster expects it there.
+func (n *Node) addressesOf(c cluster) map[string]bool {
+	held := map[string]bool{}
+	for _, r := range c {
+		held[r.Address] = true
+		for _, s := range r.Servers {
+			if n.isSelf(s) || (s.Address != n.Self.Address && slices.Contains(n.Configured, s.Address)) {
+				held[s.Address] = true
+			}
+		}
+		for _, address := range r.Known {
+			if address == n.Self.Address || slices.Contains(n.Configured, address) {
+				held[address] = true
+			}
+		}
+	}
+	return held
+}
+
+func (n *Node) isSelf(s contract.Server) bool {
+	return s.Name == n.Self.Name && s.Address == n.Self.Address
+}

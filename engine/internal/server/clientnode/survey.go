@@ -1,0 +1,135 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package clientnode
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"slices"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
+)
+
+// seedPatience is how long an address has to respond before the next one is tried too, so that dead machines do not delay a start.
+const seedPatience = 250 * time.Millisecond
+
+// describe returns what the node knows about itself.
+func (c *Client) describe(configured []string) *belonging.Node {
+	k := c.memory()
+	former := belonging.Former{ID: k.ID, ServedAt: k.ServedAt, Absent: min(time.Since(k.ServedAt), time.Since(c.started))}
+	for _, address := range k.Servers {
+		former.Servers = append(former.Servers, contract.Server{Name: k.Names[address], Address: address})
+	}
+	return &belonging.Node{
+		Cluster: c.cfg.Cluster, ClusterID: c.cfg.ClusterID, Datacenter: cmp.Or(c.cfg.RequiredDatacenter, k.Datacenter),
+		Configured: configured, Authenticated: c.front.AuthenticatesPeers(), Former: former,
+	}
+}
+
+// A finding is a verdict, with the responses of the servers of its cluster.
+type finding struct {
+	belonging.Verdict
+	servers []belonging.Response
+}
+
+// survey asks the addresses in turn, until no further response could change the verdict. The error has the failures of those that
+// did not respond.
+func (c *Client) survey(addresses []string, self *belonging.Node, ask func(address string) (belonging.Response, error)) (finding, error) {
+	type result struct {
+		position int
+		response belonging.Response
+		err      error
+	}
+	results := make(chan result, len(addresses)) // one per address; never closed
+	errs := make([]error, len(addresses))
+	var responses []belonging.Response
+	var verdict belonging.Verdict
+	isFinal := func() bool {
+		return verdict.Evidence == belonging.SameID || verdict.Evidence == belonging.MostAddresses
+	}
+	for next, done := 0, 0; done < len(addresses) && !isFinal(); {
+		var impatient <-chan time.Time
+		if position := next; position < len(addresses) {
+			c.wg.Go(func() {
+				response, err := ask(addresses[position])
+				results <- result{position, response, err}
+			})
+			next++
+			impatient = time.After(seedPatience)
+		}
+		select {
+		case r := <-results:
+			done++
+			errs[r.position] = r.err
+			if r.err == nil || errors.Is(r.err, peernet.ErrNoCluster) {
+				responses = append(responses, r.response)
+				verdict = belonging.Decide(self, responses)
+			}
+		case <-impatient:
+		}
+	}
+	others := func(r belonging.Response) bool { return r.ClusterID != verdict.ClusterID }
+	return finding{verdict, slices.DeleteFunc(responses, others)}, errors.Join(errs...)
+}
+
+// ownServer returns the response of the first server of the node's cluster. The relay keeps the connection.
+func (c *Client) ownServer(configured []string) (belonging.Response, error) {
+	found, err := c.survey(c.withKnownServers(configured), c.describe(configured), func(address string) (belonging.Response, error) {
+		return c.clusterAt(c.relay.Transport, address)
+	})
+	switch {
+	case found.Evidence == belonging.SameID:
+		return found.servers[0], nil
+	case found.Why != "":
+		return belonging.Response{}, fmt.Errorf("%w: %s", contract.ErrRefused, found.Why)
+	}
+	return belonging.Response{}, err
+}
+
+// anyClusterAt is clusterAt for a server that may belong to another cluster than the node. The relay never gets that connection.
+func (c *Client) anyClusterAt(address string, withKnown bool) (belonging.Response, error) {
+	via := &http.Transport{DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
+		return c.front.Mux().DialAnonymously(ctx, address)
+	}}
+	defer via.CloseIdleConnections()
+	response, err := c.clusterAt(via, address)
+	if err != nil || !withKnown {
+		return response, err
+	}
+	if err := query(c.ctx, via, address, relay.AddressesPath, &response.Known); err != nil {
+		c.log.Debug("a server does not list the others", "address", address, "error", err)
+	}
+	return response, nil
+}
+
+// clusterAt asks a server for its cluster. The response has the address even after an error.
+func (c *Client) clusterAt(via http.RoundTripper, address string) (belonging.Response, error) {
+	joined := c.joined.Load()
+	r := belonging.Response{Server: contract.Server{Address: address}, Chosen: joined != nil && *joined == address}
+	var s api.NodeStores
+	if err := query(c.ctx, via, address, "/_status/stores", &s); err != nil {
+		return r, fmt.Errorf("%s: %w", address, err)
+	}
+	r.Name, r.Cluster, r.ClusterID, r.Datacenter, r.Origin = s.Node, s.Cluster, s.ClusterID, s.Datacenter, s.Origin
+	return r, nil
+}
+
+// query decodes one server's response to a request of the node itself.
+func query(ctx context.Context, via http.RoundTripper, address, path string, into any) error {
+	ctx, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
+	defer cancel()
+	own := jsonclient.Client{Transport: via, Header: http.Header{frontend.OwnHeader: {"1"}}, MaxBytes: maxMembers}
+	return own.Read(ctx, "http://"+address+path, into)
+}
