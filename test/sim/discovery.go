@@ -48,12 +48,16 @@ func (s *machine) configureDiscoveryLocked(cfg *node.Config) {
 			RegistrationToken: managementToken, DNSToken: managementToken,
 		}
 	}
-	cfg.Gossip = &node.Gossip{}
+	cfg.Gossip = &node.Gossip{Key: w.gossipKey(false)}
 	switch {
 	case s.mu.scripted:
 		cfg.Gossip.AwaitJoin = s.isClient()
 	case w.config.Discovery == schedule.ByTag:
 		cfg.Gossip.Lookup = func(context.Context) []string { return addressesOf(w.members()) }
+	case w.config.Discovery == schedule.ByTemplate:
+		for _, first := range w.all[:w.config.Servers] {
+			cfg.Gossip.Join = append(cfg.Gossip.Join, first.firstIP+":8300")
+		}
 	case s.isClient():
 		cfg.Gossip.Join = addressesOf(w.members()[:1])
 	default:
@@ -70,37 +74,39 @@ func (s *machine) configureDiscoveryLocked(cfg *node.Config) {
 // errStoppedWhilePending is the result of a start that was asked to stop before the server had found its cluster.
 var errStoppedWhilePending = errors.New("stopped without a cluster")
 
-// discover starts a server as package daemon does: in the cluster of its store, or else in the one that it finds.
-func (s *machine) discover(p *process, cfg node.Config) (program, error) {
-	id, err := store.Read(s.dataDir())
+// discover starts a server as package daemon does: in the cluster of its store, or else in the one that it finds. Its
+// search ends with life, or when it is asked to stop.
+func discover(life context.Context, asked <-chan bool, cfg node.Config) (program, error) {
+	dir := cfg.Stores[0].Path
+	id, err := store.Read(dir)
 	if err != nil {
 		return nil, err
 	}
 	if id.ClusterID == "" {
-		return awaitCluster(p, cfg)
+		return awaitCluster(life, asked, cfg)
 	}
-	saved, err := node.SavedServers(s.dataDir())
+	saved, err := node.SavedServers(dir)
 	if err != nil {
 		return nil, err
 	}
 	others := slices.DeleteFunc(saved.Servers, func(o node.Server) bool { return o.Name == cfg.Node })
 	cfg.ClusterID, cfg.Joins, cfg.Servers = id.ClusterID, saved.Joins, append(others, cfg.Servers...)
-	return node.Start(p.life, cfg)
+	return node.Start(life, cfg)
 }
 
-func awaitCluster(p *process, cfg node.Config) (program, error) {
+func awaitCluster(life context.Context, asked <-chan bool, cfg node.Config) (program, error) {
 	pending, err := node.Listen(cfg, cfg.BootstrapExpect)
 	if err != nil {
 		return nil, err
 	}
 	select {
 	case <-pending.Found():
-		return pending.Start(p.life, cfg.NodeID)
+		return pending.Start(life, cfg.NodeID)
 	case <-pending.Done():
 		err = pending.Wait()
-	case <-p.asked:
+	case <-asked:
 		err = errStoppedWhilePending
-	case <-p.life.Done():
+	case <-life.Done():
 		err = errStoppedWhilePending
 	}
 	return nil, errors.Join(err, shutDown(pending))

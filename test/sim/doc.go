@@ -65,6 +65,9 @@
 //   - autopilot's health has status 200, and lists exactly the current servers, with their addresses and versions;
 //   - a client node that starts finds a healthy majority within 25 s, whichever server is down.
 //
+// An unrelated cluster may take over freed addresses and names (neighbour.go). Neither cluster may then serve the other's keys or
+// acknowledge its writes, no lock may have two holders, and no server of the neighbour may exit (judge_neighbour.go).
+//
 // TestJudgeFinds and TestStallsAreFound show that lost writes, a lost server and a lack of progress are noticed.
 //
 // # What it does not show

@@ -103,6 +103,8 @@ func (w *world) act(e schedule.Event, on []*machine) {
 		w.rebuild()
 	case schedule.Upgrade:
 		w.upgrade(on)
+	case schedule.TakeOver:
+		w.takeOver(on)
 	case schedule.JoinByScript:
 		each((*machine).joinByScript)
 	default:

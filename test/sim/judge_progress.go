@@ -48,6 +48,7 @@ func (w *world) monitor() (stop func()) {
 	running.Go(func() { judge.Every(time.Second, end, (&statusJudge{w: w}).check) })
 	running.Go(func() { judge.Every(time.Second, end, (&voteJudge{w: w}).check) })
 	running.Go(func() { judge.Every(readInterval, end, newReadJudge(w, &running).check) })
+	running.Go(func() { judge.Every(neighbourInterval, end, w.judgeNeighbours) })
 	running.Go(func() { w.judgeFleetLoad(end) })
 	running.Go(func() { w.claims().Judge(end) })
 	return func() {

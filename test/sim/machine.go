@@ -25,6 +25,7 @@ type machine struct {
 	w        *world
 	index    int // in world.all
 	name     string
+	firstIP  string
 	dir      string // has a directory for each of its two disks
 	disks    disks
 	api      *api.Client   // the operator's

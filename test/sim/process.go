@@ -82,7 +82,7 @@ func (s *machine) start(p *process) (program, error) {
 		return node.StartClient(s.config(p), s.dataDir())
 	}
 	if s.w.discovers() {
-		return s.discover(p, s.config(p))
+		return discover(p.life, p.asked, s.config(p))
 	}
 	return node.Start(p.life, s.config(p))
 }

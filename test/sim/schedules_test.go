@@ -17,6 +17,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
@@ -155,6 +156,29 @@ func TestOperations(t *testing.T) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
 			mustHold(t, s)
+		})
+	}
+}
+
+// TestNeighbours has an unrelated cluster take over freed addresses and names before an outage. By default, it tries each outage
+// once, with the neighbour that is hardest to tell apart.
+func TestNeighbours(t *testing.T) {
+	const length = 45 * time.Second
+	cases := []generate.Neighbourhood{
+		{Outage: generate.ClientCutOff, Neighbour: schedule.CopiedNeighbour, Neighbours: 1, For: length},
+		{Outage: generate.AllReboot, Neighbour: schedule.OtherDatacenter, Neighbours: 1, Key: schedule.SharedKey, For: length},
+		{Outage: generate.EmptyServerCutOff, Neighbour: schedule.NewNeighbour, Neighbours: 1, For: length},
+		{Outage: generate.AllServersMove, Neighbours: 3, For: length},
+	}
+	if sweep := sample.Read(t); sweep.Extent != sample.Default {
+		cases = sample.Draw(sweep, 20, generate.Neighbourhoods())
+	}
+	for _, n := range cases {
+		t.Run(n.String(), func(t *testing.T) {
+			t.Parallel()
+			if mustHold(t, generate.Beside(n)).Counts[readsBesideNeighbour] == 0 {
+				t.Error("no node was asked for its cluster")
+			}
 		})
 	}
 }

@@ -45,6 +45,7 @@ type world struct {
 	recovered func()         // resumes the clients after a recovery
 	tasks     sync.WaitGroup // background work of faults
 
+	neighbours   []*neighbour   // the servers of an unrelated cluster
 	applications sync.WaitGroup // each ends with a process
 
 	state struct {
@@ -81,7 +82,11 @@ func newWorld(t *testing.T, config schedule.Cluster) *world {
 	}
 	w.state.members = slices.Clone(w.all[:config.Servers])
 	w.readdress(w.all)
+	for _, s := range w.all {
+		s.firstIP = w.net.IP(s.name)
+	}
 	w.addFleet()
+	w.addNeighbours()
 	for _, spare := range w.all[config.Servers:maxServers] {
 		spare.addDownFaults(1) // until it is added
 	}
@@ -108,6 +113,8 @@ func (w *world) run(use func()) {
 	end := make(chan struct{})
 	defer close(end)
 	running.Go(func() { judge.Every(time.Second, end, func() { w.seconds.Add(1) }) })
+	defer w.stopNeighbours()
+	w.startOldNeighbours()
 	for _, s := range w.all {
 		defer s.api.Close()
 		running.Go(func() {
@@ -117,6 +124,10 @@ func (w *world) run(use func()) {
 	}
 	defer func() { down(w.all, (*machine).crash) }() // for good
 	w.setUp()
+	if len(w.neighbours) > 0 {
+		w.mark(ours, w.all[0].api)
+		w.copyToNeighbour()
+	}
 	defer w.stopFleet()
 	w.startFleet()
 	if !w.Failed() {

@@ -70,6 +70,11 @@ type Cluster struct {
 	// Discovery configures the nodes as for Consul: they have empty disks, a service, and retry_join instead of a list of servers.
 	Discovery Discovery `key:"discovery"`
 
+	// Neighbours is the number of servers of an unrelated cluster, which TakeOver gives the addresses of this one. Neighbour is its kind.
+	Neighbours int       `key:"neighbours"`
+	Neighbour  Neighbour `key:"neighbour"`
+	GossipKey  GossipKey `key:"gossip-key"`
+
 	Locate  bool `key:"locate"` // servers search for one that has moved
 	Gossip  bool `key:"gossip"`
 	TLS     bool `key:"tls"`
@@ -98,6 +103,30 @@ type Discovery string
 const (
 	ByAddress Discovery = "addresses" // those of the servers when the node started; a client node has only the first
 	ByTag     Discovery = "tags"      // whichever machines are servers now
+	// ByTemplate is the first addresses of the first servers, as in a launch template that nobody updates.
+	ByTemplate Discovery = "template"
+)
+
+// Neighbour is what an unrelated cluster has in common with the one under test, besides its name.
+type Neighbour string
+
+// The kinds of neighbour. Their servers have the names of those under test, except for the only server of a NewNeighbour, which
+// would otherwise be the same as a server that has lost its disk.
+const (
+	OldNeighbour    Neighbour = ""           // runs from the start, in the same datacenter
+	CopiedNeighbour Neighbour = "copy"       // the same, with the data of a backup
+	NewNeighbour    Neighbour = "new"        // is created by the first TakeOver, in the same datacenter
+	OtherDatacenter Neighbour = "datacenter" // the same, in another one
+)
+
+// GossipKey says whether the nodes have a gossip key, and whether a neighbour has the same one.
+type GossipKey string
+
+// The uses of gossip keys.
+const (
+	NoKey       GossipKey = ""
+	SeparateKey GossipKey = "separate"
+	SharedKey   GossipKey = "shared"
 )
 
 // Partitions returns the names of the partitions.

@@ -37,11 +37,19 @@ func newScope(c Cluster) (*scope, error) {
 	if c.Discovery != "" && (c.Locate || len(c.Expect) > 0 || c.TwoStores || c.Fleet > 0) {
 		return nil, errors.New("discovery excludes locate, expect, two-stores and fleet")
 	}
+	if c.Discovery == "" && (c.Neighbours != 0 || c.GossipKey != NoKey) {
+		return nil, errors.New("neighbours and gossip-key need discovery")
+	}
+	if c.Neighbours < 0 || c.Neighbours > len(ServerNames) {
+		return nil, fmt.Errorf("a neighbour has at most %d servers", len(ServerNames))
+	}
 	clients := ClientNames[:c.Clients]
 	s := &scope{cluster: c, names: slices.Concat(ServerNames, clients, Names{Leader, Servers, Nodes})}
 	return s, errors.Join(
 		oneOf("backend", []string{"", baddisk.WAL, baddisk.BoltDB}, c.Backend),
-		oneOf("discovery", []Discovery{"", ByAddress, ByTag}, c.Discovery),
+		oneOf("discovery", []Discovery{"", ByAddress, ByTag, ByTemplate}, c.Discovery),
+		oneOf("neighbour", []Neighbour{OldNeighbour, CopiedNeighbour, NewNeighbour, OtherDatacenter}, c.Neighbour),
+		oneOf("gossip key", []GossipKey{NoKey, SeparateKey, SharedKey}, c.GossipKey),
 		oneOf("node", slices.Concat(ServerNames[:c.Servers], clients), c.Order...),
 	)
 }
@@ -55,6 +63,8 @@ func (s *scope) check(e Event) error {
 		s.names = append(s.names, e.On...)
 	case slices.Contains(needDiscovery, e.Verb) && s.cluster.Discovery == "":
 		return fmt.Errorf("%s needs a cluster with discovery", e.Verb)
+	case e.Verb == TakeOver && len(e.On) > s.cluster.Neighbours:
+		return errors.New("take-over needs a server of the neighbour for each address")
 	case e.Verb == Retire && (e.By == Pause || e.By == Isolate):
 		return errors.New("a server retires by kill, stop, leave or power-cut")
 	case e.Percent < 0 || e.Percent > 100:

@@ -78,10 +78,11 @@ const (
 	Rebuild      Verb = "rebuild"        // saves a snapshot, destroys all servers, starts empty ones, and restores it
 	Upgrade      Verb = "upgrade"        // restarts nodes in turn with another version, and raises the format level
 	JoinByScript Verb = "join-by-script" // from their next start, nodes have no retry_join, and a script joins them
+	TakeOver     Verb = "take-over"      // servers of the neighbour get the first addresses of servers that have left them
 )
 
 // needDiscovery are those verbs.
-var needDiscovery = []Verb{Retire, Rebuild, Upgrade, JoinByScript}
+var needDiscovery = []Verb{Retire, Rebuild, Upgrade, JoinByScript, TakeOver}
 
 // Outages are the verbs that make a node unavailable until Start.
 var Outages = []Verb{Kill, Stop, Leave, PowerCut, Pause, Isolate}
@@ -151,4 +152,5 @@ var verbs = map[Verb]syntax{
 	Rebuild:      {},
 	Upgrade:      {argument: "on"},
 	JoinByScript: {argument: "on"},
+	TakeOver:     {argument: "on"},
 }

@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package generate writes schedules: one for each cell of the sweep over one bad disk (cell.go), a bad disk and a second
-// event (pairs.go), starts in any order (starts.go), maintenance (operations.go), and random ones (random.go).
-// A schedule depends only on the arguments.
+// event (pairs.go), starts in any order (starts.go), maintenance (operations.go), an unrelated cluster at freed addresses
+// (neighbours.go), and random ones (random.go). A schedule depends only on the arguments.
 package generate
 
 import (
