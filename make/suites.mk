@@ -69,7 +69,7 @@ testsearches: $(BIN)/testreport ## the long form of the engine's unit tests, and
 testclusters: $(BIN)/testreport ## the long form of the cluster tests, with a stall of all data disks for one hour of virtual time
 	@$(LAZY_GC) $(UNIT) -timeout 40m -skip '$(call suite,monitoring,./test/cluster)' ./test/cluster -stall 1h | $(REPORT)
 testsim: $(BIN)/testreport ## every schedule of the simulator (HOLDFAST_SWEEP=sample: those of tonight)
-	@HOLDFAST_SWEEP=$(or $(SAMPLED),all) $(UNIT) -count=1 -timeout $(if $(SAMPLED),1h,4h) -skip '$(call suite,fault,./test/sim)|$(call suite,fault-replay,./test/sim)' $(SIM) | $(REPORT)
+	@HOLDFAST_SWEEP=$(or $(SAMPLED),all) $(UNIT) -count=1 -timeout $(if $(SAMPLED),1h,6h) -skip '$(call suite,fault,./test/sim)|$(call suite,fault-replay,./test/sim)' $(SIM) | $(REPORT)
 
 .PHONY: sim
 sim: ## run the simulator with the schedule in a file, and print its journal (SCHEDULE=FILE; COUNT=5)

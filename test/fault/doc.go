@@ -54,7 +54,7 @@
 // seconds.
 //
 // In the simulator, a seed selects the cluster's configuration and four phases of about a minute: overlapping faults (random),
-// one fault for over a minute (lasting), corrupt files (damage), membership changes (membership) and recoveries (recovery). A
+// one fault for up to 25 minutes (lasting), corrupt files (damage), membership changes (membership) and recoveries (recovery). A
 // run continues after a failing seed, saves its schedule and journal as bin/fault-SEED.log, and lists all failing seeds at the
 // end.
 //

@@ -53,7 +53,7 @@ func TestSecondEventSample(t *testing.T) {
 	seed := judge.EnvNumber(t, "HOLDFAST_FAULT_SEED", sweep.Seed)
 	drawn := map[generate.Second]bool{}
 	for i, pair := range chance.Shuffled(rand.New(rand.NewPCG(seed, 0)), generate.Pairs()) {
-		if needsSimulator(pair) || drawn[pair.Second] && sweep.Extent != sample.All {
+		if needsSimulator(pair) || (sweep.Extent != sample.All && (drawn[pair.Second] || !pair.IsBrief())) {
 			continue
 		}
 		drawn[pair.Second] = true

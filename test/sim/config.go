@@ -43,6 +43,9 @@ func (s *machine) config(p *process) node.Config {
 	if s.w.discovers() {
 		s.configureDiscoveryLocked(&cfg)
 	}
+	if cfg.Gossip != nil {
+		cfg.Gossip.ReconnectTimeout = s.w.config.ReconnectTimeout
+	}
 	return cfg
 }
 

@@ -21,6 +21,8 @@ import (
 const (
 	// thinkTime is the mean pause between the requests of a busy client.
 	thinkTime = 400 * time.Millisecond
+	// busyTime is the longest schedule with that pause. A longer one spreads as many requests over its length.
+	busyTime = 8 * time.Minute
 )
 
 // A Result is the outcome of a schedule.
@@ -58,8 +60,10 @@ func runJudged(t *testing.T, s schedule.Schedule, excusesLosses bool) (r Result)
 
 // exercise runs the events under load, and applies every guarantee during and after them.
 func (w *world) exercise(events []schedule.Event, excusesLosses bool) {
+	length := max(schedule.Length(events), time.Minute)
+	think := time.Duration(float64(thinkTime) * max(1, float64(length)/float64(busyTime)))
 	load := workload.Start(workload.Config{
-		Seed: w.config.Seed, Light: !w.config.FullLoad, Began: w.Began, Duration: max(schedule.Length(events), time.Minute), Think: thinkTime,
+		Seed: w.config.Seed, Light: !w.config.FullLoad, Began: w.Began, Duration: length, Think: think,
 		Nodes: w.endpoints, Partitions: w.config.Partitions(), Token: w.token(), Note: w.Note, Fail: w.Fail, Count: w.Count,
 		Slack: 6 * (w.config.Heartbeat() - time.Second), // blocking queries detect a lost leader after six heartbeat timeouts
 	})

@@ -113,13 +113,14 @@ func TestDiskSweep(t *testing.T) {
 	}
 }
 
-// TestSecondEvents crosses each fault of a disk with a second event. By default, it runs a fixed sample.
+// TestSecondEvents crosses each fault of a disk with a second event. By default, it runs a fixed sample of the brief pairs.
 func TestSecondEvents(t *testing.T) {
-	sweep, size := sample.Read(t), 100
+	sweep, size, pairs := sample.Read(t), 100, generate.Pairs()
 	if sweep.Extent == sample.Default {
 		sweep, size = sample.Sweep{Extent: sample.Sample}, 6
+		pairs = slices.DeleteFunc(pairs, func(p generate.Pair) bool { return !p.IsBrief() })
 	}
-	for _, pair := range sample.Draw(sweep, size, generate.Pairs()) {
+	for _, pair := range sample.Draw(sweep, size, pairs) {
 		t.Run(pair.String(), func(t *testing.T) {
 			t.Parallel()
 			mustHold(t, generate.Paired(pair))

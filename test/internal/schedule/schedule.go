@@ -89,8 +89,9 @@ type Cluster struct {
 	TrailingLogs      uint64        `key:"trailing-logs"`
 	QuickAutopilot    bool          `key:"quick-autopilot"` // servers are replaced and promoted within seconds
 	DemoteAfter       time.Duration `key:"demote-after"`
-	Expect            []int         `key:"expect"`    // bootstrap_expect of each server; they then maintain their lists by gossip
-	Preferred         string        `key:"preferred"` // the locality of leaders; see LocalityOf
+	ReconnectTimeout  time.Duration `key:"reconnect-timeout"` // for how long gossip remembers a failed node; 72 h by default
+	Expect            []int         `key:"expect"`            // bootstrap_expect of each server; they then maintain their lists by gossip
+	Preferred         string        `key:"preferred"`         // the locality of leaders; see LocalityOf
 
 	FullLoad bool   `key:"full-load"` // clients use every feature, and not only single keys
 	Seed     uint64 `key:"seed"`      // of the clients

@@ -22,8 +22,6 @@ const (
 	cellScrub = 4 * time.Second
 	// lateReturn is how long after the others the witness starts. They could elect a leader meanwhile.
 	lateReturn = 3 * time.Second
-	// beyondMaxSync is longer than the default of storage.max_sync_duration.
-	beyondMaxSync = 45 * time.Second
 	// beyondOutage is long enough for an outage to break rule 2.
 	beyondOutage = baddisk.OutageLimit + time.Second
 	// peerMarker is the entry that is damaged in the peer's log.

@@ -5,6 +5,7 @@ package generate
 
 import (
 	"reflect"
+	"slices"
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
@@ -31,6 +32,31 @@ func TestSchedulesReadBack(t *testing.T) {
 		read, err := schedule.Parse(s.String())
 		if err != nil || !reflect.DeepEqual(read, s) {
 			t.Fatalf("%v\nreads back as\n%v\n%v", s, read, err)
+		}
+	}
+}
+
+// The test fails if a generator stops drawing from the scale, or ties its long steps to one kind of cluster.
+func TestEveryClusterMeetsTheLongestStep(t *testing.T) {
+	all := map[string][]schedule.Schedule{}
+	for _, pair := range Pairs() {
+		all["second events"] = append(all["second events"], Paired(pair))
+	}
+	for seed := range uint64(700) {
+		all["random faults"] = append(all["random faults"], Random(seed, 4, ""))
+		all["maintenance"] = append(all["maintenance"], Operations(seed, 5))
+	}
+	longest := slices.Max(longSteps)
+	for generator, schedules := range all {
+		for _, want := range []schedule.Cluster{{Servers: 3}, {Servers: 3, Side: true}, {Servers: 5}, {Servers: 5, Side: true}} {
+			met := slices.ContainsFunc(schedules, func(s schedule.Schedule) bool {
+				c := s.Cluster
+				lasts := slices.ContainsFunc(s.Events, func(e event) bool { return e.For == longest || (e.Verb == schedule.Wait && e.Time == longest) })
+				return lasts && c.Servers == want.Servers && c.Side == want.Side && c.ReconnectTimeout > 0 && c.ReconnectTimeout < longest
+			})
+			if !met {
+				t.Errorf("%s: no event of %v with %d servers, side disks: %t", generator, longest, want.Servers, want.Side)
+			}
 		}
 	}
 }

@@ -168,6 +168,15 @@ func (r *randomScript) processKinds() []kind {
 	}
 }
 
+// absenceKinds take away one server, all servers, or a client node.
+func (r *randomScript) absenceKinds() []kind {
+	kinds := []kind{r.simple(2, schedule.Kill, schedule.Servers), r.simple(1, schedule.Pause, schedule.Servers)}
+	for _, verb := range schedule.Outages {
+		kinds = append(kinds, r.simple(2, verb))
+	}
+	return append(kinds, r.clientKinds()...)
+}
+
 // loseUnsyncedEntries isolates all servers except a and b, and hangs both disks of a, so that new entries reach only the disk
 // of b. Then a loses power, and restarts while b is isolated. Any of those entries that was acknowledged would be lost.
 func (r *randomScript) loseUnsyncedEntries(a, b string, lasts time.Duration) []event {

@@ -29,15 +29,15 @@ var operations = []func(*randomScript){
 	(*randomScript).joinByScript,
 }
 
-// Operations returns a random cluster that is configured as for Consul, and a number of random steps.
+// Operations returns a random cluster that is configured as for Consul, and a number of random steps. With one seed in four, a
+// node is away for many minutes.
 func Operations(seed uint64, count int) schedule.Schedule {
 	r := &randomScript{rnd: rand.New(rand.NewPCG(seed, 2))}
 	r.Cluster = schedule.Cluster{
 		Servers: chance.Pick(r.rnd, minServers, minServers, maxServers), Clients: chance.Pick(r.rnd, 1, 2),
-		Discovery: chance.Pick(r.rnd, schedule.ByAddress, schedule.ByTag), TLS: r.oneIn(3), ACLs: r.oneIn(2), Seed: seed,
+		Discovery: chance.Pick(r.rnd, schedule.ByAddress, schedule.ByTag), TLS: r.oneIn(3), ACLs: r.oneIn(2), Side: r.oneIn(2), Seed: seed,
 	}
-	// Gossip does not notice the first, and a server is removed during the last.
-	r.absences = []time.Duration{time.Second, 10 * time.Second, 80 * time.Second}
+	r.useScale(r.rnd, seed%4 == 3)
 	return r.maintain(chance.Shuffled(r.rnd, slices.Repeat(operations, count))[:count])
 }
 
@@ -45,7 +45,8 @@ func Operations(seed uint64, count int) schedule.Schedule {
 func EveryOperation(seed uint64) (all []schedule.Schedule) {
 	rnd := rand.New(rand.NewPCG(seed, 3))
 	for steps := range slices.Chunk(chance.Shuffled(rnd, operations), 4) {
-		r := &randomScript{rnd: rnd, absences: []time.Duration{time.Second, 10 * time.Second}}
+		r := &randomScript{rnd: rnd}
+		r.scale = scale{rnd: rnd, short: shortSteps[:2]}
 		secured := len(steps) < 4 // handshakes take most of the CPU time
 		r.Cluster = schedule.Cluster{Servers: minServers, Clients: 1, Discovery: schedule.ByAddress, TLS: secured, ACLs: secured || r.oneIn(2), Seed: seed}
 		all = append(all, r.maintain(steps))
@@ -76,7 +77,7 @@ func (r *randomScript) anyEnd() schedule.Verb {
 	return chance.Pick(r.rnd, schedule.Stop, schedule.Leave, schedule.Kill, schedule.PowerCut)
 }
 
-func (r *randomScript) absence() time.Duration { return chance.Pick(r.rnd, r.absences...) }
+func (r *randomScript) absence() time.Duration { return r.duration(0) }
 
 // interrupt takes a server away for a while.
 func (r *randomScript) interrupt(by schedule.Verb) {

@@ -69,6 +69,9 @@ func Pairs() (all []Pair) {
 	return all
 }
 
+// IsBrief reports whether the pair is cheap enough for the short tier and for real processes.
+func (p Pair) IsBrief() bool { return schedule.Length(Paired(p).Events) <= beyondMinute }
+
 type pairScript struct {
 	script
 	Pair
@@ -77,7 +80,8 @@ type pairScript struct {
 	seed             uint64
 }
 
-// Paired returns the schedule of a pair. Its name decides the leader, the backend, and which server has which size of disk.
+// Paired returns the schedule of a pair. Its name decides the leader, the backend, and which server has which size of disk, and
+// how long the events last. In one pair of forty, that is many minutes.
 func Paired(p Pair) schedule.Schedule {
 	s := &pairScript{Pair: p, seed: uint64(crc32.ChecksumIEEE([]byte(p.String())))}
 	s.castServers()
@@ -98,10 +102,10 @@ func Paired(p Pair) schedule.Schedule {
 		s.wait(time.Second)
 		second.begin(s)
 	case LongAfter:
-		s.wait(beyondMaxSync)
+		s.wait(s.duration(beyondMaxSync))
 		second.begin(s)
 	}
-	s.wait(beyondOutage)
+	s.wait(max(s.duration(0), beyondOutage))
 	s.add(event{Verb: schedule.AwaitWrite, Time: beyondMaxSync})      // longer than the judge allows a majority to take
 	votes := p.Fault.Delays() || (p.Fault.Blocks() && s.Cluster.Side) // one working disk is enough
 	if second.needsVote && p.Servers >= minServers && votes {
@@ -136,6 +140,7 @@ func (s *pairScript) castServers() {
 		order = slices.Concat(names{victim}, without(order, victim))
 	}
 	s.do(schedule.Cast, order...)
+	s.useScale(rnd, chance.OneIn(rnd, 40))
 }
 
 func (s *pairScript) everyone() names { return slices.Concat(s.peers, names{victim}, s.witnesses) }

@@ -45,19 +45,21 @@ type randomScript struct {
 	script
 	rnd     *rand.Rand
 	members names
-	// absences are the times for which maintenance takes a node away.
-	absences []time.Duration
 }
 
 // Random returns a random cluster under its full load, and a number of phases of about a minute each. They are of the given
-// kind, or of random ones if that is empty.
+// kind, or of random ones if that is empty. With one seed in seven, a lasting fault takes many minutes.
 func Random(seed uint64, count int, only Phase) schedule.Schedule {
 	r := &randomScript{rnd: rand.New(rand.NewPCG(seed, 1))}
 	r.Cluster = r.drawCluster(seed)
+	r.useScale(r.rnd, seed%7 == 6)
 	r.members = slices.Clone(schedule.ServerNames[:r.Cluster.Servers])
 	for i := range count {
 		phase := chance.Pick(r.rnd, Overlapping, Overlapping, Overlapping, Lasting, Lasting, Lasting, Lasting,
 			Damage, Damage, Membership, Membership, Membership, Recovery)
+		if r.scale.long && i == count-1 {
+			phase = Lasting
+		}
 		phase = cmp.Or(only, phase)
 		if i > 0 && phase != Overlapping {
 			r.do(schedule.Settle)
@@ -133,12 +135,13 @@ func (r *randomScript) deferFaults(length time.Duration, more ...kind) {
 	}
 }
 
-// lastingFault lasts longer than the judge's bounds and storage.max_sync_duration, which few overlapping faults do. In half
-// of the cases, the leader then gets a second fault.
+// lastingFault lasts longer than the judge's bounds and storage.max_sync_duration, which few overlapping faults do. It
+// impairs a disk or a link, or takes nodes away. In half of the cases, the leader then gets a second fault.
 func (r *randomScript) lastingFault() {
 	r.wait(baddisk.ArmTime)
-	lasts := time.Minute + r.upTo(30*time.Second)
-	r.addFault(slices.Concat(r.diskKinds(baddisk.Slows, baddisk.Stalls), r.hungReadKinds(), r.lossKinds()), chance.Period{Lasts: lasts})
+	lasts := r.duration(beyondMinute)
+	impairments := slices.Concat(r.diskKinds(baddisk.Slows, baddisk.Stalls), r.hungReadKinds(), r.lossKinds())
+	r.addFault(chance.Pick(r.rnd, impairments, impairments, r.absenceKinds()), chance.Period{Lasts: lasts})
 	if r.oneIn(2) {
 		delay := r.upTo(10 * time.Second)
 		r.addFault(r.leaderKinds(), chance.Period{At: delay, Lasts: lasts - delay})

@@ -3,7 +3,8 @@
 
 // Package generate writes schedules: one for each cell of the sweep over one bad disk (cell.go), a bad disk and a second
 // event (pairs.go), starts in any order (starts.go), maintenance (operations.go), an unrelated cluster at freed addresses
-// (neighbours.go), and random ones (random.go). A schedule depends only on the arguments.
+// (neighbours.go), and random ones (random.go). Second events, maintenance and random faults draw their durations from one scale
+// (scale.go). A schedule depends only on the arguments.
 package generate
 
 import (
@@ -20,7 +21,10 @@ type (
 )
 
 // A script is a schedule that is being written.
-type script struct{ schedule.Schedule }
+type script struct {
+	schedule.Schedule
+	scale scale
+}
 
 func (s *script) add(events ...event) { s.Events = append(s.Events, events...) }
 
