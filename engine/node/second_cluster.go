@@ -58,7 +58,7 @@ func (n *Node) yieldToClaim(locator *bootstrap.Locator) {
 	if !n.servesAlone() {
 		return
 	}
-	first := n.partitions[0].Raft().Recorded() // they keep their first addresses
+	first := n.partitions[0].Raft().Recorded() // raft's configuration keeps the address of the bootstrap
 	if len(first) != 1 {
 		return
 	}

@@ -211,7 +211,7 @@ func TestClientMovesOnlyByCommand(t *testing.T) {
 		for range 2 {
 			time.Sleep(2 * time.Minute)
 			c.awaitProblem(client, health.OtherCluster, "holdfast join -other-cluster "+c.address("d"))
-			c.expectResponse(client, join, "", http.StatusInternalServerError, "holdfast join -other-cluster")
+			c.expectResponse(client, join, "", http.StatusConflict, "holdfast join -other-cluster")
 			client.reboot()
 		}
 		c.expectResponse(c.Node("d"), join+"?other-cluster", "", http.StatusBadRequest, "only a client node")
@@ -239,7 +239,7 @@ func TestClientNeverChangesItsDatacenter(t *testing.T) {
 		c.killAll("a", "b", "c")
 		client.reboot()
 		c.awaitProblem(client, health.OtherCluster, `in the datacenter "staging"`)
-		c.expectResponse(client, "PUT /v1/agent/join/"+c.address("d")+"?other-cluster", "", http.StatusInternalServerError, `"staging"`)
+		c.expectResponse(client, "PUT /v1/agent/join/"+c.address("d")+"?other-cluster", "", http.StatusConflict, `"staging"`)
 	})
 }
 
@@ -329,7 +329,7 @@ func TestClientFollowsItsRebuiltServers(t *testing.T) {
 				if !running {
 					client.reboot()
 				}
-				time.Sleep(10 * time.Second) // for which the node waits for its former servers
+				time.Sleep(10 * time.Second) // longer than the node waits for its former servers
 				if running {
 					c.awaitRestart(client)
 					client.reboot()

@@ -162,14 +162,15 @@ func TestOperations(t *testing.T) {
 }
 
 // TestNeighbours has an unrelated cluster take over freed addresses and names before an outage. By default, it tries each outage
-// once, with the neighbour that is hardest to tell apart.
+// and each kind of neighbour.
 func TestNeighbours(t *testing.T) {
 	const length = 45 * time.Second
 	cases := []generate.Neighbourhood{
 		{Outage: generate.ClientCutOff, Neighbour: schedule.CopiedNeighbour, Neighbours: 1, For: length},
-		{Outage: generate.AllReboot, Neighbour: schedule.OtherDatacenter, Neighbours: 1, Key: schedule.SharedKey, For: length},
+		{Outage: generate.AllReboot, Neighbours: 1, Key: schedule.SharedKey, For: length},
 		{Outage: generate.EmptyServerCutOff, Neighbour: schedule.NewNeighbour, Neighbours: 1, For: length},
 		{Outage: generate.AllServersMove, Neighbours: 3, For: length},
+		{Outage: generate.AllServersMove, Neighbour: schedule.OtherDatacenter, Neighbours: 3, For: length},
 	}
 	if sweep := sample.Read(t); sweep.Extent != sample.Default {
 		cases = sample.Draw(sweep, 20, generate.Neighbourhoods())

@@ -229,7 +229,7 @@ func (k Kind) Repairable() bool { return k.has(repairable) }
 func (k Kind) Advisory() bool {
 	return slices.Contains([]Kind{
 		Placement, NotLocked, LenientDefault, Moving, ReadableSecrets, Revoked, CorruptionKept, PrefixQuota, Limited, UDPBlocked, DuplicateServer,
-		Plaintext, Weak, KeyIgnored, TurnedAway, TokenEnding, OtherCluster, ChangedCluster,
+		Plaintext, Weak, KeyIgnored, TurnedAway, TokenEnding, ChangedCluster,
 	}, k)
 }
 

@@ -130,7 +130,7 @@ var mutations = []mutation{
 		guarantee: "A node stays in its cluster",
 		removes:   "the evidence that a cluster has taken the place of a client node's own",
 		file:      "engine/internal/peer/belonging/successor.go",
-		from:      `return n.isOlderThan(c) && n.isReplacedBy(c)`,
+		from:      `return n.isNew(c) && n.isReplacedBy(c)`,
 		to:        `return true`,
 	},
 	{

@@ -45,7 +45,7 @@ var (
 	ErrNotLeader = errors.New("this server does not lead")
 )
 
-// SecondClusterReason is the error of a partition whose server has stopped serving a second cluster. Client nodes recognize it.
+// SecondClusterReason is the error of a partition whose server has stopped serving a second cluster.
 const SecondClusterReason = "quarantined: this server has started a second cluster, and is a member of another"
 
 // ErrLogDamaged means that an entry of the raft log cannot be read.

@@ -127,6 +127,7 @@ func (l *Locator) challenge(ctx context.Context, address string) *announcement {
 	if !a.claims(&self, l.claims.Keys()) {
 		return nil
 	}
+	a.Address = address // messages name the address that has responded, and not a text of that server
 	return &a
 }
 

@@ -71,7 +71,7 @@ type announcement struct {
 func (a *announcement) responseAt(address string) belonging.Response {
 	return belonging.Response{
 		Server: contract.Server{Name: a.Name, Address: address}, Cluster: a.Cluster, ClusterID: a.ClusterID, Datacenter: a.Datacenter,
-		Servers: a.Servers, Known: a.Configured,
+		Servers: a.Servers, Known: a.Configured, Founder: a.Expect > 1,
 	}
 }
 

@@ -187,6 +187,9 @@ func (e *Endpoints) Join(w http.ResponseWriter, r *http.Request, p *request.Para
 			w.WriteHeader(http.StatusOK)
 			return nil
 		}
+		if errors.Is(err, contract.ErrRefused) {
+			return err
+		}
 		failures = append(failures, fmt.Sprintf("%s: %v", address, err))
 	}
 	return request.Error(http.StatusInternalServerError, "no cluster member responds at "+strings.Join(failures, "; or at "))

@@ -51,7 +51,7 @@ func (t *Timeline) RecordMove(node string, m belonging.Move) {
 		at = now
 	}
 	t.publish(api.TimelineEvent{
-		ID: fmt.Sprintf("move-%s-%x", node, m.At.UnixNano()), At: at, Kind: api.TimelineNode, Node: node, Subject: m.From,
+		ID: fmt.Sprintf("move-%s-%x", node, m.At.UnixNano()), At: at, Kind: api.TimelineNode, Node: node,
 		Summary: "the node moved here from the cluster with the ID " + m.From, Detail: string(m.Because),
 	})
 }

@@ -52,7 +52,9 @@ type Former struct {
 	Servers []contract.Server // a name may be empty
 	// ServedAt is a time at which the cluster was still ready, or zero if the node knows none.
 	ServedAt time.Time
-	// Absent is how long this process has run without being served by it.
+	// WatchedSince is when the node's process started. The cluster may have served until then.
+	WatchedSince time.Time
+	// Absent is how long the node's searches have found only other clusters.
 	Absent time.Duration
 	// Redirected means that an operator has replaced all entries of retry_join since. The responses are then those of the new ones.
 	Redirected bool
@@ -68,6 +70,8 @@ type Response struct {
 	// Servers are the members of its cluster. Known has further addresses at which it looks for them, such as its retry_join.
 	Servers []contract.Server
 	Known   []string
+	// Founder is as in Node.
+	Founder bool
 	// Chosen means that an operator has asked the two nodes to join.
 	Chosen bool
 }
@@ -129,11 +133,11 @@ func (n *Node) Refuses(r *Response) string {
 	case r.Origin.YieldsTo != "":
 		return r.Address + " has stopped serving a second cluster"
 	case differ(strings.ToLower(n.Datacenter), strings.ToLower(r.Datacenter)):
-		return fmt.Sprintf("%s is in the datacenter %q, but this node is in %q", r.Address, r.Datacenter, n.Datacenter)
+		return fmt.Sprintf("%s is in the datacenter %.64q, but this node is in %q", r.Address, r.Datacenter, n.Datacenter)
 	case differ(n.Cluster, r.Cluster):
-		return fmt.Sprintf("%s belongs to the cluster %q, but this node belongs to %q", r.Address, r.Cluster, n.Cluster)
+		return fmt.Sprintf("%s belongs to the cluster %.64q, but this node belongs to %q", r.Address, r.Cluster, n.Cluster)
 	case differ(n.ClusterID, r.ClusterID):
-		return fmt.Sprintf("%s belongs to the cluster with the ID %s, but cluster.id of this node is %s", r.Address, r.ClusterID, n.ClusterID)
+		return fmt.Sprintf("%s belongs to the cluster with the ID %.64q, but cluster.id of this node is %s", r.Address, r.ClusterID, n.ClusterID)
 	}
 	return ""
 }
@@ -160,7 +164,7 @@ func (c cluster) accept(e Evidence) Verdict {
 // doubt returns the verdict for a cluster without evidence. The reason continues a sentence about that cluster.
 func (c cluster) doubt(reason string) Verdict {
 	v := c.accept(None)
-	v.Why = fmt.Sprintf("the cluster with the ID %s responds at %s, but %s", v.ClusterID, v.Address, reason)
+	v.Why = fmt.Sprintf("the cluster with the ID %.64q responds at %s, but %s", v.ClusterID, v.Address, reason)
 	return v
 }
 

@@ -81,7 +81,7 @@ func check(t *testing.T, cases map[string]decision) {
 func client(remembered, configured string) Node {
 	return Node{
 		Datacenter: "prod", Configured: addresses(configured),
-		Former: Former{ID: "own", Servers: servers(remembered), ServedAt: servedAt, Absent: time.Hour},
+		Former: Former{ID: "own", Servers: servers(remembered), ServedAt: servedAt, WatchedSince: before, Absent: time.Hour},
 	}
 }
 
@@ -100,36 +100,45 @@ func TestSuccessor(t *testing.T) {
 	unlisted, impatient, redirected := client("a@1 b@2 c@3", "9"), named, client("a@1 b@2 c@3", "8 9")
 	impatient.Former.Absent = Patience - 1
 	redirected.Former.Redirected = true
+	wasOff, upgraded, single := named, named, client("a@1", "1")
+	wasOff.Former.WatchedSince = since.Add(time.Hour)
+	upgraded.Former.ServedAt = time.Time{}
+	rejoined := Response{ClusterID: "other", Origin: api.Origin{Predecessors: []api.Predecessor{{ClusterID: "own", At: before, Node: "a"}}}}
 	check(t, map[string]decision{
-		"an outage":                         {named, nil, None, ""},
-		"a server of its own responds":      {named, and(at("a@1 b@2", fresh), at("c@3", own)), SameID, "own"},
-		"a neighbour at a listed address":   {named, at("x@9", fresh), None, "other"},
-		"one server was emptied":            {named, at("a@1", fresh), None, "other"},
-		"one server at two addresses":       {named, at("a@1 a@9", fresh), None, "other"},
-		"a rebuild":                         {named, at("a@1 b@2", fresh), InPlace, "other"},
-		"a rebuild with other names":        {named, at("x@1 y@2", fresh), InPlace, "other"},
-		"a rebuild with derived names":      {derived, at("@1 @2", fresh), InPlace, "other"},
-		"a rebuild at other addresses":      {client("a@1 b@2 c@3", "7 8"), at("a@7 b@8", fresh), InPlace, "other"},
-		"a rebuild with nothing in common":  {client("a@1 b@2 c@3", "7 8"), at("x@7 y@8", fresh), None, "other"},
-		"a rebuild a moment ago":            {impatient, at("a@1 b@2", fresh), None, "other"},
-		"an older cluster in their place":   {named, at("a@1 b@2 c@3", old), None, "other"},
-		"a cluster of unknown age":          {named, at("a@1 b@2 c@3", Response{ClusterID: "other"}), None, "other"},
-		"each server has its own cluster":   {named, and(at("a@1", fresh), at("b@2", Response{ClusterID: "third", Origin: fresh.Origin})), None, "other"},
-		"an unlisted rebuild":               {unlisted, at("a@1 b@2", fresh), InPlace, "other"},
-		"unlisted strangers":                {unlisted, at("a@1 y@2 z@3", fresh), None, "other"},
-		"unlisted, with derived names":      {client("@1 @2 @3", "9"), at("@1 @2 @3", fresh), None, "other"},
-		"an only server is rebuilt":         {client("a@1", "1"), at("a@1", fresh), InPlace, "other"},
-		"only the address of an only one":   {client("@1", "1"), at("@1", fresh), None, "other"},
-		"a restore":                         {named, at("x@9", restored("other", "own", since)), Continues, "other"},
-		"a copy that ran beside it":         {named, at("x@9", restored("other", "own", before)), None, "other"},
-		"a restore of a third cluster":      {named, at("x@9", restored("other", "third", since)), None, "other"},
-		"two restores":                      {named, and(at("x@9", restored("other", "own", since)), at("y@1", restored("third", "own", since))), None, "other"},
-		"a restore, and a new cluster":      {named, and(at("a@1 b@2", fresh), at("x@9", restored("third", "own", since))), Continues, "third"},
-		"all evidence, another datacenter":  {named, at("a@1 b@2 c@3", staging), None, ""},
-		"its second cluster has yielded":    {client("a@1", "1 2"), and(at("a@1", yielded), at("b@2", old)), Continues, "other"},
-		"it has yielded to a third cluster": {client("a@1", "1 2"), and(at("a@1", yielded), at("b@2", Response{ClusterID: "third"})), None, "third"},
-		"retry_join was replaced":           {redirected, at("x@8 y@9", old), Redirected, "other"},
-		"it still leads to its cluster":     {redirected, and(at("x@8", old), at("d@9", own)), SameID, "own"},
+		"an outage":                           {named, nil, None, ""},
+		"a server of its own responds":        {named, and(at("a@1 b@2", fresh), at("c@3", own)), SameID, "own"},
+		"a neighbour at a listed address":     {named, at("x@9", fresh), None, "other"},
+		"one server was emptied":              {named, at("a@1", fresh), None, "other"},
+		"one server at two addresses":         {named, at("a@1 a@9", fresh), None, "other"},
+		"two servers in the place of one":     {named, at("x@1 a@9", fresh), None, "other"},
+		"it does not know when it was served": {upgraded, at("a@1 b@2", fresh), None, "other"},
+		"a restore while it was off":          {wasOff, at("x@1 y@9", restored("other", "own", since)), Continues, "other"},
+		"the same at one address":             {wasOff, at("x@9", restored("other", "own", since)), None, "other"},
+		"its server has rejoined the first":   {single, at("a@1", rejoined), Continues, "other"},
+		"a rebuild":                           {named, at("a@1 b@2", fresh), InPlace, "other"},
+		"a rebuild with other names":          {named, at("x@1 y@2", fresh), InPlace, "other"},
+		"a rebuild with derived names":        {derived, at("@1 @2", fresh), InPlace, "other"},
+		"a rebuild at other addresses":        {client("a@1 b@2 c@3", "7 8"), at("a@7 b@8", fresh), InPlace, "other"},
+		"a rebuild with nothing in common":    {client("a@1 b@2 c@3", "7 8"), at("x@7 y@8", fresh), None, "other"},
+		"a rebuild a moment ago":              {impatient, at("a@1 b@2", fresh), None, "other"},
+		"an older cluster in their place":     {named, at("a@1 b@2 c@3", old), None, "other"},
+		"a cluster of unknown age":            {named, at("a@1 b@2 c@3", Response{ClusterID: "other"}), None, "other"},
+		"each server has its own cluster":     {named, and(at("a@1", fresh), at("b@2", Response{ClusterID: "third", Origin: fresh.Origin})), None, "other"},
+		"an unlisted rebuild":                 {unlisted, at("a@1 b@2", fresh), InPlace, "other"},
+		"unlisted strangers":                  {unlisted, at("a@1 y@2 z@3", fresh), None, "other"},
+		"unlisted, with derived names":        {client("@1 @2 @3", "9"), at("@1 @2 @3", fresh), None, "other"},
+		"an only server is rebuilt":           {client("a@1", "1"), at("a@1", fresh), InPlace, "other"},
+		"only the address of an only one":     {client("@1", "1"), at("@1", fresh), None, "other"},
+		"a restore":                           {named, at("x@9", restored("other", "own", since)), Continues, "other"},
+		"a copy that ran beside it":           {named, at("x@9", restored("other", "own", before)), None, "other"},
+		"a restore of a third cluster":        {named, at("x@9", restored("other", "third", since)), None, "other"},
+		"two restores":                        {named, and(at("x@9", restored("other", "own", since)), at("y@1", restored("third", "own", since))), None, "other"},
+		"a restore, and a new cluster":        {named, and(at("a@1 b@2", fresh), at("x@9", restored("third", "own", since))), Continues, "third"},
+		"all evidence, another datacenter":    {named, at("a@1 b@2 c@3", staging), None, ""},
+		"its second cluster has yielded":      {client("a@1", "1 2"), and(at("a@1", yielded), at("b@2", old)), Continues, "other"},
+		"it has yielded to a third cluster":   {client("a@1", "1 2"), and(at("a@1", yielded), at("b@2", Response{ClusterID: "third"})), None, "third"},
+		"retry_join was replaced":             {redirected, at("x@8 y@9", old), Redirected, "other"},
+		"it still leads to its cluster":       {redirected, and(at("x@8", old), at("d@9", own)), SameID, "own"},
 	})
 }
 
@@ -147,7 +156,10 @@ func TestFirstCluster(t *testing.T) {
 		"nothing responds":               {three, nil, None, ""},
 		"only empty servers":             {three, at("a@1 b@2", empty), None, ""},
 		"its only address":               {one, at("a@1", own), MostAddresses, "own"},
-		"one of two":                     {two, at("a@1", own), OnlyCluster, "own"},
+		"one of two":                     {two, at("x@1", other), None, "other"},
+		"a host with both IP versions":   {Node{Configured: append(addresses("1"), "[fd00::1]:8300")}, at("a@1", own), OnlyCluster, "own"},
+		"its servers are still empty":    {three, and(at("a@1 b@2", empty), at("x@3", other)), None, "other"},
+		"it assists a founder":           {joiner, and(at("x@1", other), at("b@2", Response{Founder: true})), None, "other"},
 		"one of three":                   {three, at("x@1", other), None, "other"},
 		"one of three, with its key":     {keyed, at("a@1", own), OnlyCluster, "own"},
 		"one that lists the others":      {three, at("a@1", listing), MostAddresses, "own"},

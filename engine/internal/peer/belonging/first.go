@@ -5,6 +5,7 @@ package belonging
 
 import (
 	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 )
@@ -33,28 +34,36 @@ func (n *Node) configuredCluster(clusters []cluster, responses []Response) Verdi
 	}
 
 	configured := slices.Compact(slices.Sorted(slices.Values(n.Configured)))
-	leading, open := 0, 0
+	leading := 0
 	for _, address := range configured {
-		switch {
-		case held[address]:
+		if held[address] {
 			leading++
-		case n.mayHaveOwnCluster(address, responses):
-			open++
 		}
 	}
-	// Of two addresses one must suffice, because a host name may have one of each IP version.
-	oneOfMany := len(held) == 1 && open > 0 && len(configured) > 2
 	switch {
 	case 2*leading > len(configured):
 		return best.accept(MostAddresses)
-	case oneOfMany && !n.Authenticated:
+	case n.restsOnOneAddress(best, responses):
 		return best.doubt("it knows none of the other addresses in retry_join, which may be those of this node's own cluster")
 	}
 	return best.accept(OnlyCluster)
 }
 
+// restsOnOneAddress reports whether nothing but one address connects the node with a cluster, while another address of its
+// configuration may lead to its own. One of the other IP version does not count, because a host name may have one of each.
+func (n *Node) restsOnOneAddress(c cluster, responses []Response) bool {
+	held := n.addressesOf(c)
+	if len(held) > 1 || n.Authenticated {
+		return false
+	}
+	isIPv6 := func(address string) bool { return strings.HasPrefix(address, "[") }
+	return slices.ContainsFunc(n.Configured, func(address string) bool {
+		return !held[address] && isIPv6(address) == isIPv6(c[0].Address) && n.mayHaveOwnCluster(address, responses)
+	})
+}
+
 // mayHaveOwnCluster reports whether a configured address may lead to the node's cluster later: nothing responds there, or an empty
-// server with which this one may bootstrap it.
+// server that may yet bootstrap it. Two empty servers that cannot bootstrap one do not wait for each other.
 func (n *Node) mayHaveOwnCluster(address string, responses []Response) bool {
 	i := slices.IndexFunc(responses, func(r Response) bool { return r.Address == address })
 	switch {
@@ -63,7 +72,8 @@ func (n *Node) mayHaveOwnCluster(address string, responses []Response) bool {
 	case i < 0:
 		return true
 	}
-	return n.Founder && responses[i].ClusterID == ""
+	isClient := n.Self.Address == ""
+	return responses[i].ClusterID == "" && (isClient || n.Founder || responses[i].Founder)
 }
 
 // addressesOf returns the addresses that connect the node with a cluster: those at which the cluster has responded, those of

@@ -8,12 +8,11 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 )
 
-// Patience is how long a node's own cluster must be absent before the node follows a successor, so that a failed connection or
+// Patience is how long a node's searches must miss its own cluster before it follows a successor, so that a failed connection or
 // lookup is repeated first. It is no evidence. It is short because the new servers call themselves healthy meanwhile.
-const Patience = 10 * time.Second
+const Patience = 5 * time.Second
 
 // successor decides for a node that remembers a cluster. A successor appears only after that cluster has stopped serving. One that
 // ran beside it is a neighbour, even if it is a copy from a backup, or has the same names.
@@ -30,10 +29,10 @@ func (n *Node) successor(clusters []cluster, responses []Response) Verdict {
 	}
 
 	evidence := Continues
-	found := filter(clusters, func(c cluster) bool { return n.isContinuedBy(c) || n.hasYieldedTo(c, responses) })
+	found := filter(clusters, func(c cluster) bool { return n.isContinuedBy(c, responses) || n.hasYieldedTo(c, responses) })
 	if len(found) == 0 {
 		evidence = InPlace
-		found = filter(clusters, func(c cluster) bool { return n.isOlderThan(c) && n.isReplacedBy(c) })
+		found = filter(clusters, func(c cluster) bool { return n.isNew(c) && n.isReplacedBy(c) })
 	}
 	switch {
 	case len(found) == 0:
@@ -50,10 +49,25 @@ func filter(clusters []cluster, keep func(cluster) bool) []cluster {
 	return slices.DeleteFunc(slices.Clone(clusters), func(c cluster) bool { return !keep(c) })
 }
 
-// isContinuedBy reports whether a cluster has taken over from the node's, since that last served.
-func (n *Node) isContinuedBy(c cluster) bool {
-	isFormer := func(p api.Predecessor) bool { return p.ClusterID == n.Former.ID && p.At.After(n.Former.ServedAt) }
-	return slices.ContainsFunc(c, func(r *Response) bool { return slices.ContainsFunc(r.Origin.Predecessors, isFormer) })
+// isContinuedBy reports whether a cluster has taken over from the node's.
+func (n *Node) isContinuedBy(c cluster, responses []Response) bool {
+	continues := func(p api.Predecessor) bool {
+		switch {
+		case p.ClusterID != n.Former.ID:
+			return false
+		case p.Node != "": // an abandoned second cluster never serves again
+			return true
+		case p.At.Before(n.Former.WatchedSince) && n.restsOnOneAddress(c, responses): // it may be a test copy from while the node was off
+			return false
+		}
+		return n.isSinceServed(p.At)
+	}
+	return slices.ContainsFunc(c, func(r *Response) bool { return slices.ContainsFunc(r.Origin.Predecessors, continues) })
+}
+
+// isSinceServed reports whether a time is known to be after the node was last served.
+func (n *Node) isSinceServed(t time.Time) bool {
+	return !n.Former.ServedAt.IsZero() && t.After(n.Former.ServedAt)
 }
 
 // hasYieldedTo reports whether the node's server has stopped serving a second cluster for another one.
@@ -61,9 +75,9 @@ func (n *Node) hasYieldedTo(c cluster, responses []Response) bool {
 	return slices.ContainsFunc(responses, func(r Response) bool { return r.ClusterID == n.Former.ID && r.Origin.YieldsTo == c.id() })
 }
 
-// isOlderThan reports whether a cluster is known to have been bootstrapped since the node's last served.
-func (n *Node) isOlderThan(c cluster) bool {
-	return slices.ContainsFunc(c, func(r *Response) bool { return r.Origin.BootstrappedAt.After(n.Former.ServedAt) })
+// isNew reports whether a cluster is known to have been bootstrapped since the node's last served.
+func (n *Node) isNew(c cluster) bool {
+	return slices.ContainsFunc(c, func(r *Response) bool { return n.isSinceServed(r.Origin.BootstrappedAt) })
 }
 
 // isReplacedBy reports whether the servers of a cluster stand in the place of most of those that the node remembers. If the node's
@@ -73,19 +87,16 @@ func (n *Node) isReplacedBy(c cluster) bool {
 	former := n.Former.Servers
 	configured := slices.ContainsFunc(c, func(r *Response) bool { return slices.Contains(n.Configured, r.Address) })
 	needsBoth := !configured || len(former) == 1
-	replacements := map[string]bool{} // by name, because a server may respond at several addresses
+	// Both are counted, because a new server may respond at several addresses, or have one server's name and another's address.
+	replaced, replacing := map[string]bool{}, map[string]bool{}
 	for _, r := range c {
-		replaces := func(s contract.Server) bool {
+		for _, s := range former {
 			address := r.Address == s.Address
 			name := r.Name == s.Name && hasOwnName(s)
-			if needsBoth {
-				return address && name
+			if (address && name) || (!needsBoth && (address || name)) {
+				replaced[s.Address], replacing[r.Name] = true, true
 			}
-			return address || name
-		}
-		if slices.ContainsFunc(former, replaces) {
-			replacements[r.Name] = true
 		}
 	}
-	return 2*len(replacements) > len(former)
+	return 2*min(len(replaced), len(replacing)) > len(former)
 }

@@ -96,7 +96,7 @@ type Client struct {
 	retry       chan struct{}                // from JoinCluster to run; depth 1; never closed
 	remembered  func() []string              // the members' addresses from before the start
 	known       atomic.Pointer[knownCluster] // the node's cluster; only run changes it, and only before it tracks the servers
-	doubt       atomic.Pointer[api.Problem]  // about another cluster that the last survey has found
+	doubt       atomic.Pointer[doubt]        // about another cluster that the last survey has found
 	refused     chan struct{}                // from dial to watchForRebuild; depth 1; never closed
 	listChanged chan struct{}                // from the relay to rememberServers; likewise
 

@@ -27,18 +27,22 @@ func (c *Client) AwaitsJoin() bool {
 
 // JoinCluster implements httpapi.Joiner. If the server has no cluster yet, the node joins as soon as it has one.
 func (c *Client) JoinCluster(ctx context.Context, address string) error {
-	server, err := c.acceptableAt(address)
+	server, err := c.acceptableAt(ctx, address)
 	early := errors.Is(err, peernet.ErrNoCluster)
 	if err != nil && !early {
 		return err
 	}
+	own := c.known.Load().ID
+	moves := !early && own != "" && own != server.ClusterID
+	if moves {
+		if err := c.checkSuccessor(ctx, server); err != nil {
+			return err
+		}
+	}
 	c.joined.Store(&address)
 	notify(c.retry)
-	if early {
+	if early || moves {
 		return nil
-	}
-	if own := c.known.Load().ID; own != "" && own != server.ClusterID {
-		return c.checkSuccessor(ctx, server)
 	}
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -62,8 +66,8 @@ func (c *Client) JoinCluster(ctx context.Context, address string) error {
 }
 
 // acceptableAt returns the response of the server at an address, unless the node may never join its cluster.
-func (c *Client) acceptableAt(address string) (belonging.Response, error) {
-	server, err := c.anyClusterAt(address, false)
+func (c *Client) acceptableAt(ctx context.Context, address string) (belonging.Response, error) {
+	server, err := c.anyClusterAt(ctx, address)
 	if err != nil {
 		return server, err
 	}
@@ -76,22 +80,20 @@ func (c *Client) acceptableAt(address string) (belonging.Response, error) {
 // checkSuccessor returns an error unless the node is about to follow the cluster of a server. A join alone does not move it,
 // because scripts repeat theirs whenever a node has no server, and their addresses may be outdated.
 func (c *Client) checkSuccessor(ctx context.Context, server belonging.Response) error {
-	configured := c.configured(ctx)
+	configured := append(c.configured(ctx), server.Address)
 	self := c.describe(configured)
-	self.Former.Absent = belonging.Patience // the search waits for that itself
-	found, _ := c.survey(c.withKnownServers(configured), self, func(address string) (belonging.Response, error) {
-		return c.anyClusterAt(address, false)
-	})
+	self.Former.Absent = belonging.Patience                                       // the search waits for that itself
+	found, _ := survey(ctx, c.withKnownServers(configured), self, c.anyClusterAt) // the verdict covers those that do not respond
 	if found.Evidence != belonging.None && found.ClusterID == server.ClusterID {
 		return nil
 	}
-	return fmt.Errorf("%w: %s belongs to the cluster with the ID %s, but this node belongs to %s. To move it, run holdfast join -other-cluster %s",
-		contract.ErrRefused, server.Address, server.ClusterID, self.Former.ID, server.Address)
+	return fmt.Errorf("%w: %s belongs to the cluster with the ID %.64q, but this node belongs to %q. To move it, %s",
+		contract.ErrRefused, server.Address, server.ClusterID, self.Former.ID, c.howToMove(server.Address))
 }
 
 // MoveToCluster implements agenthttp.Mover.
 func (c *Client) MoveToCluster(ctx context.Context, address string) error {
-	server, err := c.acceptableAt(address)
+	server, err := c.acceptableAt(ctx, address)
 	if err != nil {
 		return err
 	}
@@ -99,7 +101,7 @@ func (c *Client) MoveToCluster(ctx context.Context, address string) error {
 		return c.JoinCluster(ctx, address)
 	}
 	if c.cfg.Dir == "" {
-		return fmt.Errorf("%w: this node has no data_dir in which to record a move: change its retry_join, and restart it", contract.ErrRefused)
+		return fmt.Errorf("%w: this node has no data_dir in which to record a move: %s", contract.ErrRefused, c.howToMove(address))
 	}
 	found := finding{belonging.Verdict{Evidence: belonging.Chosen, ClusterID: server.ClusterID}, []belonging.Response{server}}
 	if err := c.saveForRestart(c.successorOf(found, c.configured(ctx))); err != nil {
@@ -112,7 +114,7 @@ func (c *Client) MoveToCluster(ctx context.Context, address string) error {
 // reportMove tells a server of a recent move, for the timeline. It returns when one has responded.
 func (c *Client) reportMove() {
 	move := c.known.Load().Moved
-	if len(move.Problems(time.Now())) == 0 {
+	if !move.IsRecent(time.Now()) {
 		return
 	}
 	for pauses := (retry.Backoff{Min: seedPatience, Max: time.Minute}); retry.Sleep(c.ctx, pauses.Next()); {
@@ -126,7 +128,7 @@ func (c *Client) reportMove() {
 	}
 }
 
-// sendMove returns an error if the server does not respond.
+// sendMove returns an error if another attempt may succeed.
 func (c *Client) sendMove(server string, move belonging.Move) error {
 	ctx, cancel := context.WithTimeout(c.ctx, peernet.HandshakeTimeout)
 	defer cancel()
@@ -142,5 +144,9 @@ func (c *Client) sendMove(server string, move belonging.Move) error {
 	if err != nil {
 		return err
 	}
-	return resp.Body.Close()
+	defer resp.Body.Close()
+	if resp.StatusCode >= http.StatusInternalServerError {
+		return errors.New("it responded with " + resp.Status)
+	}
+	return nil
 }

@@ -57,7 +57,8 @@ func (k *knownCluster) wasRedirected(configured []string, retryJoin string) bool
 	shared := slices.ContainsFunc(configured, func(address string) bool {
 		return slices.Contains(k.Configured, address) || slices.Contains(k.Servers, address)
 	})
-	return retryJoin != k.RetryJoin && len(configured) > 0 && !shared
+	recorded := !k.ServedAt.IsZero() // a file of 0.6.0 has neither that time nor a digest
+	return recorded && retryJoin != k.RetryJoin && len(configured) > 0 && !shared
 }
 
 // retryJoinDigest identifies the entries of retry_join, which may contain credentials. It is empty without entries.

@@ -26,7 +26,8 @@ func (c *Client) recallCluster() {
 	if id := c.cfg.ClusterID; id != "" && id != known.ID {
 		known = knownCluster{ID: id, RetryJoin: c.retryJoinDigest()}
 	}
-	if known.Moved.From != "" && known.ServedAt.IsZero() && len(known.Servers) > 0 { // it has restarted for a move, and awaits no other join
+	// A node that has restarted for a move has not reached its new cluster yet. It must not wait for an operator's join.
+	if known.Moved.From != "" && known.ServedAt.IsZero() && len(known.Servers) > 0 {
 		c.joined.Store(&known.Servers[0])
 	}
 	c.known.Store(&known)

@@ -4,6 +4,7 @@
 package clientnode
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -12,12 +13,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -104,15 +103,15 @@ func (c *Client) identifyCluster(configured []string) (belonging.Response, error
 		}
 	case known.wasRedirected(configured, c.retryJoinDigest()):
 		self := c.describe(configured)
-		self.Former.Redirected, self.Datacenter = true, c.cfg.RequiredDatacenter
-		_ = c.enterCluster(configured, configured, self) // the node otherwise stays with its cluster
+		self.Former.Redirected = true
+		_ = c.enterCluster(configured, configured, self) // without a cluster there, the node stays with its own
 	}
 	server, err := c.ownServer(configured)
 	if !isForeign(err) {
 		return server, err
 	}
-	if doubt := c.enterCluster(c.withKnownServers(configured), configured, c.describe(configured)); doubt != nil {
-		return belonging.Response{}, doubt
+	if err := c.enterCluster(c.withKnownServers(configured), configured, c.describe(configured)); err != nil {
+		return belonging.Response{}, err
 	}
 	return c.ownServer(configured)
 }
@@ -134,50 +133,25 @@ func (c *Client) enterCluster(addresses, configured []string, self *belonging.No
 
 // findCluster surveys some addresses. If the node belongs to none of their clusters, the error and the status say why.
 func (c *Client) findCluster(addresses []string, self *belonging.Node) (finding, error) {
-	found, err := c.survey(addresses, self, func(address string) (belonging.Response, error) {
-		// A cluster that lists the other addresses spares the node their survey.
-		return c.anyClusterAt(address, len(addresses) > 1 && (self.Former.ID == "" || self.Former.Redirected))
-	})
+	found, err := survey(c.ctx, addresses, self, c.anyClusterAt)
 	switch {
 	case found.Evidence != belonging.None:
 		c.doubt.Store(nil)
 		return found, nil
 	case found.Why == "":
 		c.doubt.Store(nil)
-		return found, err
+		return found, cmp.Or(err, errNoAddress)
 	}
-	problem := c.doubtProblem(found.Verdict, self)
-	if was := c.doubt.Swap(problem); was == nil || was.Why != problem.Why {
-		c.log.Warn(problem.What, "because", problem.Why, "next", problem.Next)
+	next := &doubt{Problem: c.doubtProblem(found.Verdict, self), since: time.Now()}
+	was := c.currentDoubt()
+	if was != nil {
+		next.since = was.since
 	}
-	return found, fmt.Errorf("%w: %s. %s", contract.ErrRefused, problem.Why, problem.Next)
-}
-
-// doubtProblem describes a verdict without evidence, with the command that overrules it.
-func (c *Client) doubtProblem(v belonging.Verdict, self *belonging.Node) *api.Problem {
-	p := &api.Problem{Kind: string(health.OtherCluster), What: "this node finds another cluster, and keeps searching for its own", Why: v.Why, Failing: true}
-	switch {
-	case v.ClusterID == "":
-		p.Next = "Restore the connection to this node's servers, and correct its retry_join or its datacenter"
-	case self.Former.ID == "":
-		p.What = "this node cannot tell which cluster is its own"
-		p.Next = fmt.Sprintf("If that is this node's cluster, run holdfast join %s on this node. Otherwise remove that address from retry_join", v.Address)
-	case c.cfg.Dir == "":
-		p.Next = "Restore the connection to this node's servers. If that cluster has replaced them, restart this node"
-	default:
-		p.Next = fmt.Sprintf("Restore the connection to this node's servers. If that cluster has replaced them, run holdfast join -other-cluster %s on this node. "+
-			"If no token works here, stop the node, delete %s, and start it", v.Address, c.knownPath())
+	if was == nil || was.Why != next.Why {
+		c.log.Warn(next.What, "because", next.Why, "next", next.Next)
 	}
-	return p
-}
-
-// clusterProblems reports a recent move, and another cluster that the node has found while it lacks its own.
-func (c *Client) clusterProblems(now time.Time) []api.Problem {
-	found := c.known.Load().Moved.Problems(now)
-	if doubt := c.doubt.Load(); doubt != nil && !c.servers.Ready() {
-		found = append(found, *doubt)
-	}
-	return found
+	c.doubt.Store(next)
+	return found, fmt.Errorf("%w: %s. %s", contract.ErrRefused, next.Why, next.Next)
 }
 
 // isForeign reports whether a server may have failed the node because it belongs to another cluster.
@@ -195,7 +169,6 @@ func (c *Client) watchForRebuild() {
 			return
 		}
 		if c.servers.Ready() {
-			c.doubt.Store(nil)
 			continue
 		}
 		configured := c.configured(c.ctx)

@@ -11,6 +11,7 @@ import (
 	"net"
 	"net/http"
 	"slices"
+	"sync"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -28,7 +29,10 @@ const seedPatience = 250 * time.Millisecond
 // describe returns what the node knows about itself.
 func (c *Client) describe(configured []string) *belonging.Node {
 	k := c.memory()
-	former := belonging.Former{ID: k.ID, ServedAt: k.ServedAt, Absent: min(time.Since(k.ServedAt), time.Since(c.started))}
+	former := belonging.Former{ID: k.ID, ServedAt: k.ServedAt, WatchedSince: c.started}
+	if d := c.currentDoubt(); d != nil {
+		former.Absent = time.Since(d.since)
+	}
 	for _, address := range k.Servers {
 		former.Servers = append(former.Servers, contract.Server{Name: k.Names[address], Address: address})
 	}
@@ -44,9 +48,16 @@ type finding struct {
 	servers []belonging.Response
 }
 
+// A question asks the server at an address for its cluster. The response has the address even after an error.
+type question func(ctx context.Context, address string) (belonging.Response, error)
+
 // survey asks the addresses in turn, until no further response could change the verdict. The error has the failures of those that
 // did not respond.
-func (c *Client) survey(addresses []string, self *belonging.Node, ask func(address string) (belonging.Response, error)) (finding, error) {
+func survey(ctx context.Context, addresses []string, self *belonging.Node, ask question) (finding, error) {
+	var asking sync.WaitGroup
+	defer asking.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
 	type result struct {
 		position int
 		response belonging.Response
@@ -62,8 +73,8 @@ func (c *Client) survey(addresses []string, self *belonging.Node, ask func(addre
 	for next, done := 0, 0; done < len(addresses) && !isFinal(); {
 		var impatient <-chan time.Time
 		if position := next; position < len(addresses) {
-			c.wg.Go(func() {
-				response, err := ask(addresses[position])
+			asking.Go(func() {
+				response, err := ask(ctx, addresses[position])
 				results <- result{position, response, err}
 			})
 			next++
@@ -86,8 +97,8 @@ func (c *Client) survey(addresses []string, self *belonging.Node, ask func(addre
 
 // ownServer returns the response of the first server of the node's cluster. The relay keeps the connection.
 func (c *Client) ownServer(configured []string) (belonging.Response, error) {
-	found, err := c.survey(c.withKnownServers(configured), c.describe(configured), func(address string) (belonging.Response, error) {
-		return c.clusterAt(c.relay.Transport, address)
+	found, err := survey(c.ctx, c.withKnownServers(configured), c.describe(configured), func(ctx context.Context, address string) (belonging.Response, error) {
+		return c.clusterAt(ctx, c.relay.Transport, address)
 	})
 	switch {
 	case found.Evidence == belonging.SameID:
@@ -99,27 +110,28 @@ func (c *Client) ownServer(configured []string) (belonging.Response, error) {
 }
 
 // anyClusterAt is clusterAt for a server that may belong to another cluster than the node. The relay never gets that connection.
-func (c *Client) anyClusterAt(address string, withKnown bool) (belonging.Response, error) {
+// It also asks which other addresses the server knows.
+func (c *Client) anyClusterAt(ctx context.Context, address string) (belonging.Response, error) {
 	via := &http.Transport{DialContext: func(ctx context.Context, _, address string) (net.Conn, error) {
 		return c.front.Mux().DialAnonymously(ctx, address)
 	}}
 	defer via.CloseIdleConnections()
-	response, err := c.clusterAt(via, address)
-	if err != nil || !withKnown {
+	response, err := c.clusterAt(ctx, via, address)
+	if err != nil {
 		return response, err
 	}
-	if err := query(c.ctx, via, address, relay.AddressesPath, &response.Known); err != nil {
+	if err := query(ctx, via, address, relay.AddressesPath, &response.Known); err != nil {
 		c.log.Debug("a server does not list the others", "address", address, "error", err)
 	}
 	return response, nil
 }
 
-// clusterAt asks a server for its cluster. The response has the address even after an error.
-func (c *Client) clusterAt(via http.RoundTripper, address string) (belonging.Response, error) {
+// clusterAt asks a server for its cluster.
+func (c *Client) clusterAt(ctx context.Context, via http.RoundTripper, address string) (belonging.Response, error) {
 	joined := c.joined.Load()
 	r := belonging.Response{Server: contract.Server{Address: address}, Chosen: joined != nil && *joined == address}
 	var s api.NodeStores
-	if err := query(c.ctx, via, address, "/_status/stores", &s); err != nil {
+	if err := query(ctx, via, address, "/_status/stores", &s); err != nil {
 		return r, fmt.Errorf("%s: %w", address, err)
 	}
 	r.Name, r.Cluster, r.ClusterID, r.Datacenter, r.Origin = s.Node, s.Cluster, s.ClusterID, s.Datacenter, s.Origin

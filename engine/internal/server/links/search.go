@@ -18,8 +18,9 @@ const maxMove = 1 << 10
 // serveMove receives a request for relay.MovePath.
 func (h *handler) serveMove(w http.ResponseWriter, r *http.Request) {
 	var move belonging.Move
-	if err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxMove)).Decode(&move); err != nil {
-		http.Error(w, "invalid body for "+relay.MovePath+": "+err.Error(), http.StatusBadRequest)
+	err := json.NewDecoder(http.MaxBytesReader(w, r.Body, maxMove)).Decode(&move)
+	if err != nil || r.Method != http.MethodPut || !move.IsValid() {
+		http.Error(w, "invalid request for "+relay.MovePath, http.StatusBadRequest)
 		return
 	}
 	h.cfg.OnMove(peernet.Caller(r.Context()), move)
