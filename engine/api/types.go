@@ -67,6 +67,17 @@ type Level struct {
 	Known uint64 `json:"known"`
 	// Servers maps each server ID to the highest level that the server supports.
 	Servers map[string]uint64 `json:"servers"`
+	// Recovery has the servers that a recovery must consider. It is set only by a node that has no leader.
+	Recovery []RecoveryServer `json:"recovery,omitempty"`
+}
+
+// RecoveryServer is a member of a partition that has no leader, or a former member that responds.
+type RecoveryServer struct {
+	ID      string `json:"id"`
+	Address string `json:"address"`
+	// Voter reports whether it votes according to the most complete log among the responding servers.
+	Voter    bool `json:"voter"`
+	Responds bool `json:"responds"`
 }
 
 // Settings is the response of GET /v1/operator/settings: every cluster setting by name. Values are the strings that the

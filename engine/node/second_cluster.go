@@ -32,7 +32,8 @@ func (n *Node) claims() bootstrap.Claims {
 		Leads: func(node string) bool {
 			config, err := first.Configuration()
 			listed := slices.ContainsFunc(config.Servers, func(s api.RaftServer) bool { return s.Node == node })
-			return err == nil && listed && first.LeaderInfo().Ready
+			removed := slices.ContainsFunc(first.members.Others(), func(s Server) bool { return s.Name == node && s.Removed != 0 })
+			return err == nil && (listed || removed) && first.LeaderInfo().Ready
 		},
 		Keys:    n.gossipKeys,
 		Lineage: first.members.Lineage,

@@ -174,7 +174,9 @@ func (n *Node) updateServers(time.Time) {
 		inRaft := slices.ContainsFunc(config.Servers, func(r api.RaftServer) bool { return r.Node == s.Name })
 		return !inRaft && s.Name != n.cfg.Node && n.Gossip() != nil && n.Gossip().Reaped(s.Name) // it was pruned
 	})
-	found := bootstrap.Update(remaining, config, members, n.cfg.Node)
+	found := bootstrap.Update(remaining, bootstrap.Evidence{
+		Self: n.cfg.Node, Raft: config, Members: members, Now: n.cfg.TimeOfDay(), ReconnectTimeout: n.cfg.reconnectTimeout(),
+	})
 	if !bootstrap.SameServers(found, n.saved) { // durable before it is used
 		if err := SaveServers(n.cfg.Stores[0].Path, KnownServers{Servers: found, Claimed: n.claimed}); err != nil {
 			n.log.Warn("could not save the list of servers, so it is unchanged", "error", err)

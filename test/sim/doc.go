@@ -62,6 +62,7 @@
 //
 //   - within two minutes, DNS on every node has exactly the current machines, a lock can be taken, and a watch is woken;
 //   - the servers are not healthy for more than 25 s before that;
+//   - a long session without checks outlasts every interruption of its server, and its removal;
 //   - autopilot's health has status 200, and lists exactly the current servers, with their addresses and versions;
 //   - a client node that starts finds a healthy majority within 25 s, whichever server is down.
 //

@@ -152,6 +152,31 @@ func (s *machine) lock(ctx context.Context) error {
 	return errors.Join(err, s.api.SessionDestroy(ctx, session, ""))
 }
 
+// judgeSessions requires each server's session to exist, unless the server had more than an interruption since the cluster last
+// settled. The sessions have no checks, and the longest TTL. The other servers get new ones.
+func (w *world) judgeSessions() {
+	if !w.discovers() || w.load.Load().Restores() {
+		return
+	}
+	sessions := map[*machine]string{}
+	for _, s := range w.members() {
+		w.await(s.name+" has a long session", convergeTime, func(ctx context.Context) (err error) {
+			if id := w.sessions[s]; id != "" && !w.excused(s) {
+				_, err := s.api.SessionRenew(ctx, id, "")
+				if errors.Is(err, api.ErrNoSession) {
+					w.Fail("the session of %s has ended before its TTL, although the server has only failed", s.name)
+					return nil
+				}
+				sessions[s] = id
+				return err
+			}
+			sessions[s], err = s.api.SessionCreate(ctx, api.SessionOptions{TTL: 24 * time.Hour, NodeChecks: []string{}})
+			return err
+		})
+	}
+	w.sessions = sessions
+}
+
 // awaitAutopilot requires autopilot to be healthy, and to have exactly the members, at their addresses and versions.
 func (w *world) awaitAutopilot() {
 	w.await("autopilot is healthy", convergeTime, func(ctx context.Context) error {

@@ -115,6 +115,7 @@ func (w *world) settle() {
 		w.dismissRetired()
 		w.awaitApplications()
 		w.awaitAutopilot()
+		w.judgeSessions()
 	}
 	w.awaitWrites(w.nodes())
 	w.awaitMembers(w.members())

@@ -73,6 +73,7 @@ func (w *world) exercise(events []schedule.Event, excusesLosses bool) {
 	if excusesLosses {
 		w.losses.allow(rules.ForgetWritesSince)
 	}
+	w.judgeSessions()
 	stop := w.monitor()
 	rules.Follow(events)
 	stop()

@@ -35,15 +35,16 @@ type world struct {
 	ballots   ballots
 	losses    *losses
 	excuses   excuses
-	largest   int            // the most members that the cluster has settled with
-	unplanned atomic.Int64   // elections, excluding leader placement's moves for locality or latency
-	still     chan struct{}  // capacity 1: a lock held around synctest.Wait
-	seconds   atomic.Int64   // of virtual time, for the watchdog outside the bubble
-	begun     atomic.Int64   // the number of events since the cluster last settled
-	erasing   atomic.Bool    // a fault is checking whether it may erase a log
-	moves     int            // how often nodes got new addresses
-	recovered func()         // resumes the clients after a recovery
-	tasks     sync.WaitGroup // background work of faults
+	sessions  map[*machine]string // for judgeSessions
+	largest   int                 // the most members that the cluster has settled with
+	unplanned atomic.Int64        // elections, excluding leader placement's moves for locality or latency
+	still     chan struct{}       // capacity 1: a lock held around synctest.Wait
+	seconds   atomic.Int64        // of virtual time, for the watchdog outside the bubble
+	begun     atomic.Int64        // the number of events since the cluster last settled
+	erasing   atomic.Bool         // a fault is checking whether it may erase a log
+	moves     int                 // how often nodes got new addresses
+	recovered func()              // resumes the clients after a recovery
+	tasks     sync.WaitGroup      // background work of faults
 
 	neighbours   []*neighbour   // the servers of an unrelated cluster
 	applications sync.WaitGroup // each ends with a process

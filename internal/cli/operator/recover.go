@@ -9,6 +9,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -110,7 +111,13 @@ func (r *recovery) recoverPartition(ctx context.Context, c *api.Client, node *ap
 	if err != nil {
 		return err
 	}
-	peers, lost, voters := r.survivors(node, p, conf.Servers, known.Servers)
+	servers := known.Recovery
+	if len(servers) == 0 { // the engine has just found a leader, or is of release 0.6.0
+		for _, s := range conf.Servers {
+			servers = append(servers, api.RecoveryServer{ID: s.ID, Address: s.Address, Voter: s.Voter, Responds: known.Servers[s.ID] > 0})
+		}
+	}
+	peers, lost, voters := r.survivors(node, p, servers)
 	votes := 0
 	for _, s := range peers {
 		if !s.NonVoter {
@@ -142,7 +149,7 @@ func (r *recovery) recoverPartition(ctx context.Context, c *api.Client, node *ap
 	if err := atomicfile.Write(path, append(list, '\n'), atomicfile.Mine(0o644)); err != nil { // not secret, and the engine's user must be able to read it
 		return command.Refuse(err.Error(), "Run it as root.")
 	}
-	return r.restart(ctx, c, node, p.Name)
+	return r.restart(ctx, c, node, p.Name, path)
 }
 
 // checkLocalNode verifies that the responding node runs on this machine. Other nodes may use the same store path, and
@@ -163,18 +170,17 @@ func (r *recovery) checkLocalNode(ctx context.Context, node *api.NodeStores, pat
 
 // survivors prints the servers and splits them into those that responded (peers) and the lost ones. voters counts the
 // voters of both groups.
-func (r *recovery) survivors(node *api.NodeStores, p *api.Partition, servers []api.RaftServer, answers map[string]uint64) (peers []survivor, lost []string, voters int) {
+func (r *recovery) survivors(node *api.NodeStores, p *api.Partition, servers []api.RecoveryServer) (peers []survivor, lost []string, voters int) {
 	fmt.Fprintf(r.Env.Stdout, "The partition %s of the cluster %s has no leader. %s has its log up to entry %d, %d of them applied, and %d keys.\n\n",
 		p.Name, node.Cluster, node.Node, p.LastIndex, p.AppliedIndex, p.Keys)
 	w := command.NewTable(r.Env.Stdout, "SERVER", "ADDRESS", "VOTER", "RESPONDS")
 	word := map[bool]string{true: "yes", false: "no"}
 	for _, s := range servers {
-		there := answers[s.ID] > 0
-		w.Printf("%s\t%s\t%s\t%s\n", s.ID, s.Address, word[s.Voter], word[there])
+		w.Printf("%s\t%s\t%s\t%s\n", s.ID, s.Address, word[s.Voter], word[s.Responds])
 		if s.Voter {
 			voters++
 		}
-		if there {
+		if s.Responds {
 			peers = append(peers, survivor{s.ID, s.Address, !s.Voter})
 		} else {
 			lost = append(lost, s.ID)
@@ -190,8 +196,12 @@ const recoverTime = time.Minute
 
 var errNoLeaderYet = errors.New("the engine is running, but reports no leader")
 
-// restart restarts the engine so that it reads peers.json, and waits for a leader.
-func (r *recovery) restart(ctx context.Context, c *api.Client, node *api.NodeStores, partition string) error {
+// restart restarts the engine so that it reads the peers.json at path, and waits for a leader.
+func (r *recovery) restart(ctx context.Context, c *api.Client, node *api.NodeStores, partition, path string) error {
+	written, err := os.Stat(path)
+	if err != nil {
+		return err
+	}
 	if _, err := agentapi.NewClient(r.socket).Restart(ctx); err != nil {
 		fmt.Fprintf(r.Env.Stdout, "Restart the engine of %s now: no agent is available to restart it (%v).\n", node.Node, err)
 	}
@@ -209,6 +219,9 @@ func (r *recovery) restart(ctx context.Context, c *api.Client, node *api.NodeSto
 					last = errors.New(p.Waiting)
 				}
 			}
+		}
+		if unused, err := os.Stat(path + ".unused"); err == nil && os.SameFile(written, unused) {
+			return &agentapi.Error{What: "the recovery was canceled", Why: "a leader or another server has appeared", Next: "Check `holdfast status`. If there is still no leader, run this command again."}
 		}
 		if err != nil && ctx.Err() == nil {
 			last = err

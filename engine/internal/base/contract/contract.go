@@ -16,6 +16,9 @@ type Server struct {
 	Name    string // its raft ID
 	Address string // host:port of its server port
 	Voter   bool
+	// Removed is set for a discovered server that has failed and is no longer in raft's configuration. It is the Unix time at which
+	// that was noticed. The cluster keeps looking for such a server, because it may return.
+	Removed int64 `json:",omitzero"`
 }
 
 // Timing holds raft's timeouts; see the fields of the same name in

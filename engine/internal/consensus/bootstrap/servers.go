@@ -4,13 +4,16 @@
 package bootstrap
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
@@ -62,45 +65,52 @@ func SavedServers(store string) (k KnownServers, err error) {
 	return k, nil
 }
 
-// Update returns the list of servers that follows from the current one, raft's configuration and gossip, sorted by name.
-// members must be Verified.
-func Update(current []contract.Server, config api.RaftConfiguration, members []gossip.Member, self string) []contract.Server {
-	var others []contract.Server
-	for _, s := range config.Servers {
-		if s.Node != self {
-			others = append(others, contract.Server{Name: s.Node, Address: s.Address, Voter: true})
+// Evidence is what a server knows about the others.
+type Evidence struct {
+	Self    string
+	Raft    api.RaftConfiguration
+	Members []gossip.Member // they must be Verified
+	Now     time.Time
+	// ReconnectTimeout is how long a removed server is expected to return.
+	ReconnectTimeout time.Duration
+}
+
+// Update returns the list of servers that follows from the current one, sorted by name.
+//
+// A server that raft no longer has stays in the list until it has left, or for ReconnectTimeout. It may return without its disk
+// and bootstrap a second cluster, which only a call from this one ends. The list has the time of the removal, because gossip forgets
+// failed members in a restart, and new servers inherit the list.
+func Update(current []contract.Server, e Evidence) []contract.Server {
+	all := map[string]contract.Server{}
+	for _, s := range e.Raft.Servers {
+		if s.Node != e.Self {
+			all[s.Node] = contract.Server{Name: s.Node, Address: s.Address, Voter: true}
 		}
 	}
-	return merged(current, others, members, self)
+	for _, s := range current {
+		if _, inRaft := all[s.Name]; inRaft || s.Name == e.Self {
+			s.Removed = 0
+			all[s.Name] = s
+			continue
+		}
+		s.Removed = cmp.Or(s.Removed, e.Now.Unix())
+		i := slices.IndexFunc(e.Members, func(m gossip.Member) bool { return m.Name == s.Name })
+		failed := i < 0 || e.Members[i].Status == gossip.Failed
+		if failed && e.Now.Sub(time.Unix(s.Removed, 0)) < e.ReconnectTimeout {
+			all[s.Name] = s
+		}
+	}
+	for _, m := range e.Members {
+		if isLiveServer(m) && m.Name != e.Self {
+			all[m.Name] = contract.Server{Name: m.Name, Address: m.Address, Voter: true}
+		}
+	}
+	return sorted(slices.Collect(maps.Values(all)))
 }
 
 // SameServers reports whether two lists differ at most in their order.
 func SameServers(a, b []contract.Server) bool {
 	return slices.Equal(sorted(slices.Clone(a)), sorted(slices.Clone(b)))
-}
-
-// merged drops a server only if raft no longer has it, and gossip knows that it has left or failed.
-func merged(now, raft []contract.Server, members []gossip.Member, self string) []contract.Server {
-	all := map[string]contract.Server{}
-	for _, s := range raft {
-		all[s.Name] = s
-	}
-	for _, s := range now {
-		i := slices.IndexFunc(members, func(m gossip.Member) bool { return m.Name == s.Name })
-		if _, inRaft := all[s.Name]; inRaft || s.Name == self || i < 0 {
-			all[s.Name] = s
-		}
-	}
-	for _, m := range members {
-		if isLiveServer(m) && m.Name != self {
-			all[m.Name] = contract.Server{Name: m.Name, Address: m.Address, Voter: true}
-		}
-	}
-	var list []contract.Server
-	for _, s := range all {
-		list = append(list, s)
-	}
-	return sorted(list)
 }
 
 func sorted(servers []contract.Server) []contract.Server {

@@ -355,7 +355,9 @@ func (a *autopilot) verifyVersions() (readmit bool, err error) {
 	ctx, cancel := context.WithTimeout(a.m.ctx, peernet.HandshakeTimeout)
 	defer cancel()
 	readmit = true
-	for _, g := range a.m.greetAll(ctx) {
+	// A removed server that is down would delay every change by the timeout.
+	present := slices.DeleteFunc(slices.Clone(a.m.others.all()), func(s contract.Server) bool { return s.Removed != 0 })
+	for _, g := range a.m.greetEach(ctx, present) {
 		if errors.Is(g.err, peernet.ErrRejected) {
 			return false, fmt.Errorf("server %s does not support the join protocol: upgrade it first (%w)", g.server.Name, g.err)
 		}

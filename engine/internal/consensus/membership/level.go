@@ -28,9 +28,24 @@ func (m *Manager) Level(ctx context.Context) (api.Level, error) {
 		return api.Level{}, contract.ErrNoLeader
 	}
 	unknown := m.r.Readable(ctx) != nil // a recovery still needs to know which servers respond
+	var greetings []greeting
+	var asking sync.WaitGroup
+	leaderless := m.r.LeaderInfo().Addr == ""
+	if leaderless {
+		asking.Go(func() {
+			ctx, cancel := context.WithTimeout(ctx, peernet.HandshakeTimeout)
+			defer cancel()
+			greetings = m.greetAll(ctx)
+		})
+	}
 	all := m.levels(ctx)
+	asking.Wait()
 	if unknown {
 		all.Level = 0
+	}
+	if leaderless {
+		self := raft.Server{ID: raft.ServerID(m.r.ID()), Address: raft.ServerAddress(m.address)}
+		all.Recovery = recoveryServers(self, m.r.Raft().Servers(), m.r.Raft().LastPosition(), all.Servers, greetings)
 	}
 	return all, nil
 }

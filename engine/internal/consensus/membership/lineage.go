@@ -43,7 +43,8 @@ type lineageTracker struct {
 	request   atomic.Pointer[peersRequest] // this server's peers.json; nil without one
 	suspended atomic.Bool                  // the fence is closed, and the log no longer changes
 	problem   atomic.Pointer[api.Problem]
-	requested time.Time // when a request that lists this server was last seen; for run only
+	canceled  atomic.Pointer[api.Problem] // this server's request, until there is a leader
+	requested time.Time                   // when a request that lists this server was last seen; for run only
 }
 
 // load reads the stored record. The fence stays closed until prepare.

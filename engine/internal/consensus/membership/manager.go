@@ -209,7 +209,12 @@ func (m *Manager) Report() api.Partition {
 }
 
 // Problem returns what is wrong with the lineage or a recovery, or nil.
-func (m *Manager) Problem() *api.Problem { return m.lineage.problem.Load() }
+func (m *Manager) Problem() *api.Problem {
+	if m.r.LeaderInfo().Addr != "" {
+		m.lineage.canceled.Store(nil)
+	}
+	return cmp.Or(m.lineage.problem.Load(), m.lineage.canceled.Load())
+}
 
 // PlacementProblem returns a locality whose loss would stop the cluster, or nil.
 func (m *Manager) PlacementProblem() *api.Problem {

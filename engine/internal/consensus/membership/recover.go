@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -18,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
@@ -92,20 +94,30 @@ func (l *lineageTracker) disarmLeftover() error {
 	return nil
 }
 
-// readPeers refuses a file that omits a running member: a forgotten file must not split a cluster that has come back.
+// readPeers refuses a file that omits a running server: a forgotten file must not split a cluster that has come back.
 func (l *lineageTracker) readPeers(path string, self raft.ServerID, known lineage.Servers) (lineage.Servers, error) {
 	data, err := textfile.Read(path, maxPeersBytes)
 	if err != nil {
 		return nil, err
 	}
-	servers, err := lineage.ParsePeers(data, known, self)
+	var responding lineage.Servers // it may have servers that were removed, or that were added while this one was down
+	for _, g := range l.m.greetAll(l.m.ctx) {
+		if g.err == nil && g.runsRaft() && l.Record().ID.Compare(g.lineagePeer().Record.ID) == lineage.Same {
+			responding = append(responding, raft.Server{ID: raft.ServerID(g.ID), Address: raft.ServerAddress(g.server.Address)})
+		}
+	}
+	others := slices.DeleteFunc(slices.Clone(known), func(s raft.Server) bool { return responding.Has(s.ID) })
+	if !others.Has(self) { // its log has its own removal
+		others = append(others, raft.Server{ID: self, Address: raft.ServerAddress(l.m.address)})
+	}
+	servers, err := lineage.ParsePeers(data, slices.Concat(responding, others), self)
 	if err != nil {
 		return nil, err
 	}
 	var running []string
-	for _, p := range l.poll(l.m.ctx) {
-		if known.Has(p.ID) && !servers.Has(p.ID) && l.Record().ID.Compare(p.Record.ID) == lineage.Same {
-			running = append(running, string(p.ID))
+	for _, s := range responding {
+		if !servers.Has(s.ID) {
+			running = append(running, string(s.ID))
 		}
 	}
 	if len(running) > 0 {
@@ -113,6 +125,52 @@ func (l *lineageTracker) readPeers(path string, self raft.ServerID, known lineag
 			strings.Join(running, ", "))
 	}
 	return servers, nil
+}
+
+// recoveryServers returns the servers that a recovery must consider. own and last describe this server's log, and levels has
+// a level for those of own that respond.
+//
+// This server's configuration may be outdated, so the most complete log decides who votes. A server that is missing from either
+// configuration is a survivor all the same: its log is of the same lineage, and a recovery that omits it is refused.
+func recoveryServers(self raft.Server, own lineage.Servers, last lineage.Position, levels map[string]uint64, greetings []greeting) []api.RecoveryServer {
+	var all []api.RecoveryServer
+	for _, s := range own {
+		all = append(all, api.RecoveryServer{ID: string(s.ID), Address: string(s.Address), Voter: s.Suffrage == raft.Voter, Responds: levels[string(s.ID)] > 0})
+	}
+	if !own.Has(self.ID) {
+		all = append(all, api.RecoveryServer{ID: string(self.ID), Address: string(self.Address), Responds: true})
+	}
+	var voters []string // of a more complete log than this server's
+	for _, g := range greetings {
+		if g.err != nil || !g.runsRaft() {
+			continue
+		}
+		if !own.Has(raft.ServerID(g.ID)) {
+			all = append(all, api.RecoveryServer{ID: g.ID, Address: g.server.Address, Responds: true})
+		}
+		if end := g.lineagePeer().Last; last.Before(end) {
+			last, voters = end, g.Voters
+		}
+	}
+	if voters == nil {
+		return all
+	}
+	for i := range all {
+		all[i].Voter = false
+	}
+	for _, node := range voters {
+		found := false
+		for i, s := range slices.Backward(all) { // a node's responding server follows the one that it has replaced
+			if peernet.NodeOf(s.ID) == node {
+				all[i].Voter, found = true, true
+				break
+			}
+		}
+		if !found {
+			all = append(all, api.RecoveryServer{ID: node, Voter: true})
+		}
+	}
+	return all
 }
 
 // advanceRecovery takes the next step of a recovery that lists this server, and reports whether one is in progress.
@@ -136,6 +194,10 @@ func (l *lineageTracker) advanceRecovery(ctx context.Context, peers []lineage.Pe
 	case lineage.Cancel:
 		if self.Request != nil {
 			l.m.log.Error("recovery canceled: renaming "+peersFile+" to "+peersFile+unusedSuffix, "reason", step.Reason)
+			l.canceled.Store(&api.Problem{
+				What: "the recovery of partition " + l.m.r.Name() + " was canceled", Why: step.Reason,
+				Next: "If no leader is elected, run holdfast operator recover again",
+			})
 		}
 		return false, errors.Join(l.cancelRequest(), l.resume())
 	case lineage.Recover:

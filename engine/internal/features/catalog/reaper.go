@@ -33,7 +33,6 @@ type absence struct {
 // examine plans to mark a node critical or to remove it, depending on how long it has been missing from gossip.
 func (r *reaper) examine(p *plan, now time.Time, key string, pool gossipMembers) {
 	catalog := p.state.Catalog()
-	critical := ClientRegistration(&gossip.Member{Status: gossip.Failed}, "").Check
 	check, _ := catalog.CheckOf(key, contract.SerfHealth)
 	if !writtenByLeader(&check) {
 		r.forget(key) // it is gone, or an external node
@@ -45,13 +44,18 @@ func (r *reaper) examine(p *plan, now time.Time, key string, pool gossipMembers)
 		a.since = now
 	}
 	mark, remove := a.since.Add(pool.SettleTime()), a.since.Add(reapAfter*pool.SettleTime())
+	if !now.Before(remove) && len(p.state.Sessions(a.name)) > 0 {
+		// The node may be cut off while its applications rely on their sessions. It stays for as long as gossip would have kept it,
+		// and is examined again in case they end sooner.
+		remove = now.Add(min(pool.SettleTime(), pool.ReconnectTimeout()-now.Sub(a.since)))
+	}
 	switch a.next = remove; {
 	case pool.Reaped(a.name), !now.Before(remove):
 		p.deregister(a.name)
 	case now.Before(mark):
 		a.next = mark
 	case check.Status != api.HealthCritical:
-		p.add(kv.Register(&api.CatalogRegistration{Node: a.name, SkipNodeUpdate: true, Check: critical}))
+		p.markFailed(a.name)
 	}
 	if r.missing == nil {
 		r.missing = map[string]absence{}

@@ -86,3 +86,30 @@ func TestConfirmedServers(t *testing.T) {
 		t.Error(diff)
 	}
 }
+
+// createSession creates a session without checks.
+func (c *cluster) createSession(node string) {
+	c.t.Helper()
+	c.apply(kv.NewSession(&kv.Session{ID: "00000000-0000-4000-8000-000000000001", Node: node, TTL: "10m", TTLValue: 10 * time.Minute}))
+	if len(c.state.Sessions(node)) != 1 {
+		c.t.Fatal("the session was not created")
+	}
+}
+
+// Gossip forgets a failed node when the servers restart. Its sessions must last as if they had not.
+func TestReaperKeepsSessions(t *testing.T) {
+	node := ClientRegistration(&gossip.Member{Name: "cut-off", Address: "10.0.0.1:8300", Status: gossip.Alive}, "dc1")
+	c, start := newCluster(t, machineWith(t, node), []contract.Member{{Node: "a", Alive: true}}), time.Now()
+	c.pool = fixedMembership{alive: "a"}.pool()
+	c.createSession("cut-off")
+	c.settle(start) // the reaper begins in the second round
+	for _, step := range []struct {
+		after time.Duration
+		want  string
+	}{{0, api.HealthPassing}, {3 * time.Minute, api.HealthCritical}, {59 * time.Minute, api.HealthCritical}, {time.Hour, ""}} {
+		c.settle(start.Add(step.after))
+		if got := c.status("cut-off"); got != step.want {
+			t.Errorf("after %v the node is %q, want %q", step.after, got, step.want)
+		}
+	}
+}

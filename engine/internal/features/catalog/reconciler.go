@@ -29,6 +29,7 @@ type gossipMembers interface {
 	Members() []gossip.Member
 	Reaped(name string) bool
 	SettleTime() time.Duration
+	ReconnectTimeout() time.Duration
 }
 
 // A reconciler decides which nodes the leader must register, mark as failed or remove, during one term. It examines a
@@ -141,10 +142,18 @@ func (r *reconciler) takesPart() bool {
 	return 2*gossiping > alive
 }
 
-// left reports whether a node has left gossip gracefully.
-func (r *reconciler) left(node string) bool {
-	return slices.ContainsFunc(r.byKey[nodeKey(node)], func(m *gossip.Member) bool { return m.Name == node && m.Status == gossip.Left })
+// member returns what gossip knows of a node, or the zero value.
+func (r *reconciler) member(node string) gossip.Member {
+	for _, m := range r.byKey[nodeKey(node)] {
+		if m.Name == node {
+			return *m
+		}
+	}
+	return gossip.Member{}
 }
+
+// left reports whether a node has left gossip gracefully.
+func (r *reconciler) left(node string) bool { return r.member(node).Status == gossip.Left }
 
 // tick queues the nodes that have changed in the catalog, the blocked and overdue nodes, and the servers. It also queues a
 // few others, so that a missed change is eventually repaired. It must be called after observe.

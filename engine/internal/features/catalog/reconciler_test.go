@@ -26,6 +26,8 @@ func (p *fakePool) Members() []gossip.Member { return p.members }
 func (p *fakePool) Reaped(name string) bool  { return name == p.reaped }
 func (*fakePool) SettleTime() time.Duration  { return 45 * time.Second }
 
+func (*fakePool) ReconnectTimeout() time.Duration { return time.Hour }
+
 // edit publishes a changed copy of the members.
 func (p *fakePool) edit(change func([]gossip.Member) []gossip.Member) {
 	p.members = change(slices.Clone(p.members))
@@ -171,11 +173,16 @@ func (l *leader) Propose(_ context.Context, cmds ...kv.Command) error {
 	return l.err
 }
 
+// noOthers is the membership of a sole server, as far as reconcile uses it.
+type noOthers struct{ Servers }
+
+func (noOthers) Others() []contract.Server { return nil }
+
 func TestMassFailureIsBatchedAndRetried(t *testing.T) {
 	const failed = 300
 	c := clusterOf(t, 1000)
 	l := &leader{cluster: c, err: contract.ErrNotLeader}
-	r := &Registrar{replica: l, opts: Options{Datacenter: "dc1"}}
+	r := &Registrar{replica: l, opts: Options{Datacenter: "dc1", Servers: noOthers{}}}
 	c.pool.edit(func(all []gossip.Member) []gossip.Member {
 		for i := range failed {
 			all[3*i].Status = gossip.Failed

@@ -30,6 +30,8 @@ type Servers interface {
 	// LastKnown returns the servers as this server last saw them, and a channel that is closed when they change. Their
 	// index is 0 until a leader has reported them.
 	LastKnown() (contract.Members, <-chan struct{})
+	// Others returns the other servers that the cluster expects, even if they are not members now.
+	Others() []contract.Server
 }
 
 // Options configure a registrar.
@@ -132,7 +134,9 @@ func (r *Registrar) reconcile(ctx context.Context, l feature.Leader, nodes *reco
 		}
 		keys, cmds = nodes.next(now, state)
 	}
-	if cmds = append(r.due(state, servers, nodes.left, r.gracePeriod(now)), cmds...); len(cmds) == 0 {
+	former := formerServers{member: nodes.member, inGrace: r.gracePeriod(now), expected: r.opts.Servers.Others()}
+	cmds = slices.Concat(r.due(state, withoutLeft(servers, nodes.left), former.plan), cmds)
+	if len(cmds) == 0 {
 		return nil
 	}
 	err := l.Propose(ctx, cmds...)
@@ -211,39 +215,63 @@ func describes(reg *api.CatalogRegistration, n *api.Node) bool {
 
 func (p *plan) deregister(node string) { p.add(kv.Deregister(&api.CatalogDeregistration{Node: node})) }
 
-// withoutLeft returns the servers other than those that have left gracefully.
+// markFailed makes the serfHealth check of a registered node critical.
+func (p *plan) markFailed(node string) {
+	critical := ClientRegistration(&gossip.Member{Status: gossip.Failed}, "").Check
+	p.add(kv.Register(&api.CatalogRegistration{Node: node, SkipNodeUpdate: true, Check: critical}))
+}
+
+// withoutLeft returns the servers other than those that have left gracefully, which may stay in the raft configuration.
 func withoutLeft(servers []contract.Member, left func(node string) bool) []contract.Member {
 	return slices.DeleteFunc(slices.Clone(servers), func(s contract.Member) bool { return !s.Alive && left(s.Node) })
 }
 
-// due returns the commands that register the servers in the catalog of m, and deregister former ones. A server that leaves
-// gracefully is deregistered with its services and checks, although it stays in the raft configuration. A failed one stays
-// registered with a critical check.
-//
-// left reports whether a node has left gossip, and inGrace whether a node whose server disappeared for another reason stays
-// for now.
-func (r *Registrar) due(m *kv.StateMachine, servers []contract.Member, left, inGrace func(node string) bool) []kv.Command {
-	servers = withoutLeft(servers, left)
+// due returns the commands that register the servers in the catalog of m. A failed one stays registered with a critical check.
+// former plans for each node that is registered as a server, and is not among them.
+func (r *Registrar) due(m *kv.StateMachine, servers []contract.Member, former func(p *plan, node string)) []kv.Command {
 	p := plan{state: m}
 	for i := range servers {
 		p.register(servers[i].Registration(r.opts.Datacenter))
 	}
 	for _, e := range m.Catalog().Service(contract.ServersName) {
 		node := e.Node.Node
-		if e.Service.ID == contract.ServersName && !slices.ContainsFunc(servers, func(s contract.Member) bool { return s.Node == node }) && (left(node) || !inGrace(node)) {
-			p.deregister(node)
+		if e.Service.ID == contract.ServersName && !slices.ContainsFunc(servers, func(s contract.Member) bool { return s.Node == node }) {
+			former(&p, node)
 		}
 	}
 	return p.cmds
 }
 
-func never(string) bool { return false }
+// formerServers is what the leader knows about the nodes whose servers have left or were removed.
+type formerServers struct {
+	member   func(node string) gossip.Member
+	inGrace  func(node string) bool
+	expected []contract.Server
+}
 
-// removeAfter is how long a node may lack a server before it is deregistered, with its sessions. A lost store is replaced
-// by removing its server and adding a new one on the same node.
-const removeAfter = time.Minute
+// plan deregisters a node that has left gracefully, with its services and sessions. Any other may be cut off while its
+// applications rely on their sessions. It stays as a failed node while it has a session, or is expected to return.
+func (f formerServers) plan(p *plan, node string) {
+	member := f.member(node)
+	expected := slices.ContainsFunc(f.expected, func(s contract.Server) bool { return s.Name == node })
+	switch {
+	case member.Status == gossip.Left:
+		p.deregister(node)
+	case f.inGrace(node) && member.Status != gossip.Failed:
+	case member.Status == gossip.Alive && member.Tags["role"] != "consul": // it is a client node now
+		p.add(kv.Deregister(&api.CatalogDeregistration{Node: node, ServiceID: contract.ServersName}))
+	case expected || len(p.state.Sessions(node)) > 0:
+		p.markFailed(node)
+	default:
+		p.deregister(node)
+	}
+}
 
-// gracePeriod returns the inGrace argument of due for one reconciliation.
+// failAfter is how long a node may lack a server before it counts as failed, unless gossip reports that sooner. A lost store is
+// replaced by removing its server and adding a new one on the same node.
+const failAfter = time.Minute
+
+// gracePeriod returns formerServers.inGrace for one reconciliation.
 func (r *Registrar) gracePeriod(now time.Time) func(node string) bool {
 	before := r.missing
 	r.missing = map[string]time.Time{}
@@ -253,7 +281,7 @@ func (r *Registrar) gracePeriod(now time.Time) func(node string) bool {
 			since = now
 		}
 		r.missing[node] = since
-		return now.Sub(since) < removeAfter
+		return now.Sub(since) < failAfter
 	}
 }
 
@@ -261,7 +289,7 @@ func (r *Registrar) gracePeriod(now time.Time) func(node string) bool {
 func (r *Registrar) standIn(servers []contract.Member) *kv.StateMachine {
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	if cmds := r.due(r.legacy, servers, never, never); len(cmds) > 0 {
+	if cmds := r.due(r.legacy, servers, (*plan).deregister); len(cmds) > 0 {
 		_, _ = r.legacy.Apply(kv.AppendBatch(nil, cmds...)) // built by this binary, so valid
 	}
 	return r.legacy

@@ -38,7 +38,7 @@ func TestRegistrar(t *testing.T) {
 		{[]contract.Member{server("a", true), server("b", false)}, 1, "a=passing b=critical other="},
 		{[]contract.Member{server("a", true)}, 1, "a=passing other="},
 	} {
-		cmds := r.due(m, step.servers, never, never)
+		cmds := r.due(m, step.servers, (*plan).deregister)
 		if len(cmds) != step.writes {
 			t.Errorf("%d commands for %s, want %d", len(cmds), step.want, step.writes)
 		}
@@ -69,7 +69,7 @@ func TestRegistrarKeepsConcurrentNodeMeta(t *testing.T) {
 		}
 	}
 	servers := []contract.Member{{Node: "a", Address: "127.0.0.1:8300", Voter: true}}
-	apply(r.due(m, servers, never, never)...)
+	apply(r.due(m, servers, (*plan).deregister)...)
 
 	own := servers[0].Registration("dc1")
 	own.NodeMeta["rack"] = "7"
@@ -78,7 +78,7 @@ func TestRegistrarKeepsConcurrentNodeMeta(t *testing.T) {
 		t.Fatal(err)
 	}
 	servers[0].Alive = true
-	planned := r.due(m, servers, never, never)
+	planned := r.due(m, servers, (*plan).deregister)
 	apply(sync)
 	apply(planned...)
 
@@ -88,7 +88,7 @@ func TestRegistrarKeepsConcurrentNodeMeta(t *testing.T) {
 	}
 
 	servers[0].Address = "127.0.0.2:8300"
-	apply(r.due(m, servers, never, never)...)
+	apply(r.due(m, servers, (*plan).deregister)...)
 	if node, _ = m.Catalog().Node("a"); node.Meta["rack"] != "7" || node.Address != "127.0.0.2" {
 		t.Errorf("the node is at %s with %v, want 127.0.0.2 with rack 7", node.Address, node.Meta)
 	}
@@ -112,20 +112,20 @@ func TestRegistrarKeepsConcurrentNodeMetaOfChangedNode(t *testing.T) {
 					}
 				}
 			}
-			apply(r.due(m, tc.registered, never, never)...)
+			apply(r.due(m, tc.registered, (*plan).deregister)...)
 			own := before.Registration("dc1")
 			own.NodeMeta["rack"] = "7"
 			sync, err := kv.Register(&own)
 			if err != nil {
 				t.Fatal(err)
 			}
-			planned := r.due(m, tc.after, never, never)
+			planned := r.due(m, tc.after, (*plan).deregister)
 			apply(sync)
 			apply(planned...)
-			apply(r.due(m, tc.after, never, never)...)
+			apply(r.due(m, tc.after, (*plan).deregister)...)
 
 			node, _ := m.Catalog().Node("a")
-			if left := r.due(m, tc.after, never, never); node.Meta["rack"] != "7" || len(left) > 0 {
+			if left := r.due(m, tc.after, (*plan).deregister); node.Meta["rack"] != "7" || len(left) > 0 {
 				t.Errorf("the node is %+v with %d changes due, want rack 7 and none", node, len(left))
 			}
 		})
@@ -175,6 +175,46 @@ func TestGossipDoesNotUsurp(t *testing.T) {
 		c.pool.members = []gossip.Member{tc.claim}
 		if _, writes := c.settle(time.Now()); writes > 0 != tc.applied {
 			t.Errorf("%s: %d commands", tc.name, writes)
+		}
+	}
+}
+
+// Each case is a server that is no longer a member, with what is left of its node and its session.
+func TestFormerServer(t *testing.T) {
+	for _, tc := range []struct {
+		name                       string
+		status                     gossip.Status
+		role                       string
+		inGrace, expected, session bool
+		want                       string
+	}{
+		{name: "it has left", status: gossip.Left, inGrace: true, expected: true, session: true, want: "services=0 sessions=0"},
+		{name: "its store is being replaced", status: gossip.Alive, role: "consul", inGrace: true, want: "passing services=1 sessions=0"},
+		{name: "it has failed", status: gossip.Failed, inGrace: true, expected: true, want: "critical services=1 sessions=0"},
+		{name: "it is cut off", status: gossip.Failed, expected: true, session: true, want: "critical services=1 sessions=1"},
+		{name: "an operator has removed it", session: true, want: "critical services=1 sessions=1"},
+		{name: "and its sessions have ended", want: "services=0 sessions=0"},
+		{name: "it is a client node now", status: gossip.Alive, role: "node", session: true, want: "passing services=0 sessions=1"},
+	} {
+		server := contract.Member{Node: "b", Address: "127.0.0.1:8300", Alive: true}
+		c := newCluster(t, machineWith(t, server.Registration("dc1")), nil)
+		if tc.session {
+			c.createSession("b")
+		}
+		former := formerServers{
+			member: func(string) gossip.Member {
+				return gossip.Member{Status: tc.status, Tags: map[string]string{"role": tc.role}}
+			},
+			inGrace: func(string) bool { return tc.inGrace },
+		}
+		if tc.expected {
+			former.expected = []contract.Server{{Name: "b"}}
+		}
+		r := &Registrar{}
+		c.apply(r.due(c.state, nil, former.plan)...)
+		got := fmt.Sprintf("%s services=%d sessions=%d", c.status("b"), len(c.state.Catalog().Service(contract.ServersName)), len(c.state.Sessions("b")))
+		if again := r.due(c.state, nil, former.plan); strings.TrimSpace(got) != tc.want || len(again) > 0 {
+			t.Errorf("%s: got %q and %d more commands, want %q", tc.name, got, len(again), tc.want)
 		}
 	}
 }
