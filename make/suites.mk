@@ -47,8 +47,8 @@ skipped:
 	@echo "Skipped tests, by reason ($(SKIPPED) has their names):"
 	@cut -f1 $(SKIPPED) | sort | uniq -c | sort -rn
 
-# Oldest first: 0.1.0, 0.1.1, 0.2.0, 0.3.0, 0.4.0 and 0.5.0.
-RELEASES := 38dbf5e 73de1d1 4da97906 99c45a1f 2a9bb818 cca7420e
+# Oldest first: 0.1.0, 0.1.1, 0.2.0, 0.3.0, 0.4.0, 0.5.0 and 0.6.0.
+RELEASES := 38dbf5e 73de1d1 4da97906 99c45a1f 2a9bb818 cca7420e 6b83bfd4
 # The binary of the latest release, if this clone has its commit.
 LATEST_RELEASE := $(shell git cat-file -e $(lastword $(RELEASES)) 2>/dev/null && echo $(BIN)/released/$(lastword $(RELEASES)))
 

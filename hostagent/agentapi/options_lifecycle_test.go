@@ -38,6 +38,7 @@ var releasedRevisions = map[string]build.Revision{
 	"99c45a1f": build.RevisionObservers,
 	"2a9bb818": build.RevisionTokens,
 	"cca7420e": build.RevisionRates,
+	"6b83bfd4": build.RevisionMove,
 }
 
 // A release has exactly the options up to its revision. This fails for a new option that copies the tag of an old one.

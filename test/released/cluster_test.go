@@ -70,15 +70,16 @@ func TestCluster(t *testing.T) {
 	tf.Apply(t)
 	tf.RequireEmptyPlan(t)
 	tf.File(t, "terraform.tfstate", string(state))
-	if out := tf.Must(t, 0, "plan", "-detailed-exitcode", "-input=false"); !strings.Contains(out, "The side disks are unused") {
-		t.Errorf("the plan does not warn that failover is disabled:\n%s", out)
+	out := tf.Must(t, 0, "plan", "-detailed-exitcode", "-input=false")
+	if disabled := !hasLevel17(); strings.Contains(out, "The side disks are unused") != disabled {
+		t.Errorf("the plan must warn if, and only if, the release has left failover disabled (%t):\n%s", disabled, out)
 	}
 	if got := greeting(t, tf); got != "hello" {
 		t.Errorf("the key is %q", got)
 	}
 }
 
-// omitFailoverMode leaves the failover mode to its default. In every release, that gave the same state as the mode "disabled".
+// omitFailoverMode leaves the failover mode to its default. Before 0.6.0, that gave the same state as the mode "disabled".
 func omitFailoverMode(t *testing.T, tf *terraform.Dir) {
 	t.Helper()
 	recorded, err := os.ReadFile(filepath.Join(tf.Path, "main.tf"))

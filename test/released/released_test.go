@@ -33,6 +33,9 @@ const fourthRelease = "99c45a1f"
 // fifthRelease has no undo of a change.
 const fifthRelease = "2a9bb818"
 
+// sixthRelease has no enrollment authorities, and does not fail over by default.
+const sixthRelease = "cca7420e"
+
 // hasLevel7 reports whether the release is 0.2.0 or later.
 func hasLevel7() bool { return *release != firstRelease && *release != secondRelease }
 
@@ -44,6 +47,9 @@ func hasLevel14() bool { return hasLevel11() && *release != fourthRelease }
 
 // hasLevel16 reports whether the release is 0.5.0 or later.
 func hasLevel16() bool { return hasLevel14() && *release != fifthRelease }
+
+// hasLevel17 reports whether the release is 0.6.0 or later.
+func hasLevel17() bool { return hasLevel16() && *release != sixthRelease }
 
 var release = flag.String("release", firstRelease, "the `commit` to compare with")
 

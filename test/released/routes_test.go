@@ -155,6 +155,10 @@ func checkRoutes(t *testing.T, d *deployment, binary string) {
 		requests = append(requests, level16Requests...)
 		calls = append(calls, level16Calls...)
 	}
+	if hasLevel17() {
+		requests = append(requests, level17Requests...)
+		calls = append(calls, level17Calls...)
+	}
 	client := &http.Client{Transport: authorized{p.http.Transport, strings.NewReplacer(ids...)}}
 	sameResponses(t, "server.txt", "Responses of a server with TLS and ACLs: status, headers and JSON fields.", client, p.url, requests)
 	sameResponses(t, "client.txt", "Responses of a client node: status, headers and JSON fields.", client, d.client.url, nodeRequests)

@@ -5,6 +5,7 @@ package released
 
 import (
 	"crypto/ecdsa"
+	"crypto/ed25519"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
@@ -18,6 +19,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"golang.org/x/crypto/ssh"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
@@ -222,7 +225,9 @@ func TestExamples(t *testing.T) {
 		main += module + "}\n"
 	}
 	tf.File(t, "main.tf", main)
-	tf.File(t, "app.csr", certificateRequest(t)) // an example reads it
+	// Examples read these files.
+	tf.File(t, "app.csr", certificateRequest(t))
+	tf.File(t, "operators.pub", sshPublicKey(t))
 	tf.Must(t, 0, "get")
 	if code, out := tf.Run(t, "validate"); code != 0 {
 		t.Errorf("a configuration of the release is refused:\n%s", out)
@@ -240,4 +245,18 @@ func certificateRequest(t *testing.T) string {
 		t.Fatal(err)
 	}
 	return string(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE REQUEST", Bytes: der}))
+}
+
+// sshPublicKey returns a line for authorized_keys.
+func sshPublicKey(t *testing.T) string {
+	t.Helper()
+	public, _, err := ed25519.GenerateKey(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	key, err := ssh.NewPublicKey(public)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(ssh.MarshalAuthorizedKey(key))
 }

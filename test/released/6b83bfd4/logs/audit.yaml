@@ -1,0 +1,6 @@
+sinks:
+  file-groups:
+    audit:
+      dir: /var/log/holdfast
+      channels: audit
+      format: json
