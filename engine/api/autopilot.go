@@ -13,7 +13,7 @@ import (
 
 // Autopilot configures the automatic management of a cluster's servers. The field names are Consul's.
 type Autopilot struct {
-	CleanupDeadServers      bool // demote servers that stay unresponsive for a long time; they are never removed
+	CleanupDeadServers      bool // demote servers that stay unresponsive for a long time; with discovery, also remove replaced ones
 	LastContactThreshold    string
 	MaxTrailingLogs         uint64
 	MinQuorum               uint

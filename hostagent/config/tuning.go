@@ -61,10 +61,10 @@ func (f *File) times(c *Config) error {
 	return nil
 }
 
-// warnAboutDeadServers warns that an explicit cleanup_dead_servers = true demotes servers instead of removing them.
+// warnAboutDeadServers warns that an explicit cleanup_dead_servers = true demotes servers instead of removing them at once.
 func (f *File) warnAboutDeadServers(c *Config) {
 	if clean := f.Autopilot.CleanupDeadServers; clean != nil && *clean {
-		c.Warnings = append(c.Warnings, "autopilot.cleanup_dead_servers: a server that stays unresponsive is demoted to a non-voter until it returns, and is never removed")
+		c.Warnings = append(c.Warnings, "autopilot.cleanup_dead_servers: a server that stays unresponsive is demoted to a non-voter until it returns, and is removed only if the servers use discovery")
 	}
 }
 

@@ -206,11 +206,18 @@ func (r *healthTracker) follow(v *replica.LeaderInfo) error {
 	}
 	r.mu.Lock()
 	defer r.mu.Unlock()
+	if members.Size == 0 {
+		members.Size, members.Resized = guessSize(len(members.Servers)), time.Now()
+	}
 	if now := r.m.r.LeaderInfo(); !now.Self {
 		r.publishLocked(members)
 	}
 	return nil
 }
+
+// guessSize stands in for the Size that a leader of 0.6.0 does not report. An upgrade by instance refresh replaces that leader while
+// the cluster has one server more than usual, so an even number counts as the odd one below it.
+func guessSize(servers int) int { return servers - (servers+1)%2 }
 
 func (r *healthTracker) ask(ctx context.Context, to peernet.Peer, after uint64) (members contract.Members, err error) {
 	q := url.Values{"after": {strconv.FormatUint(after, 10)}, "node_id": {r.self.nodeID}, "version": {r.self.version}, "locality": {r.self.locality}}

@@ -77,3 +77,11 @@ func TestSettledSize(t *testing.T) {
 		}
 	}
 }
+
+func TestGuessSize(t *testing.T) {
+	for servers, want := range map[int]int{1: 1, 3: 3, 4: 3, 5: 5, 6: 5} {
+		if got := guessSize(servers); got != want {
+			t.Errorf("%d servers: got %d, want %d", servers, got, want)
+		}
+	}
+}

@@ -121,6 +121,9 @@ func Next(v *Membership, r Rules) (c Change, why map[string]string) {
 		if c := v.removeReplaced(r); c.Kind != None {
 			return c, why
 		}
+		if c := v.restoreTolerance(r); c.Kind != None {
+			return c, why
+		}
 	}
 	for _, s := range v.Requests {
 		c, reason := v.place(s, r)
@@ -195,13 +198,13 @@ func (v *Membership) removeDeparted(r Rules) Change {
 
 // removeReplaced returns the removal of a failed server whose place a new one has taken, under another name.
 //
-// The evidence is that the cluster has more servers than its Size, so each new server replaces at most one, and a server that
+// The evidence is that the cluster has more servers than its Size, so each new server replaces at most one, and a member that
 // returns replaces none. That evidence can mislead: the cluster may have been enlarged, and the failed server may be rebooting.
 // A voter is therefore removed only from an even number of voters. Every majority of 2n voters includes a majority of the
 // remaining 2n-1, so the cluster survives every later failure that it would have survived with that voter.
 func (v *Membership) removeReplaced(r Rules) Change {
-	failed := func(s Server) bool { return v.absent(s, r, r.Answering) && v.Health[s.ID].Presence == Failed }
-	places := 0
+	failed := func(s Server) bool { return v.hasFailed(s, r) }
+	places := 0 // a new server takes one only when it has caught up
 	for _, s := range v.Servers {
 		h := v.Health[s.ID]
 		if h.Presence != Left && (s.Voter || failed(s) || h.CaughtUpFor >= r.Settle) {
@@ -219,6 +222,37 @@ func (v *Membership) removeReplaced(r Rules) Change {
 		return Change{}
 	}
 	return Change{Kind: Remove, Server: s}
+}
+
+// hasFailed reports whether both raft and gossip have lost a server that has not left.
+func (v *Membership) hasFailed(s Server, r Rules) bool {
+	return v.absent(s, r, r.Answering) && v.Health[s.ID].Presence == Failed
+}
+
+// restoreTolerance returns the demotion of a failed voter, if the next failure would otherwise stop all writes. That happens when
+// old servers stop without leaving, and Size does not show that they were replaced: long after the new ones have joined, or soon
+// after a scale-down. As in removeReplaced, it needs an even number of voters, and so is harmless if the server is only rebooting.
+// The first server to fail in a cluster of constant size keeps its vote.
+func (v *Membership) restoreTolerance(r Rules) Change {
+	failed, failedVoters := 0, 0
+	for _, s := range v.Servers {
+		if !v.hasFailed(s, r) {
+			continue
+		}
+		failed++
+		if s.Voter {
+			failedVoters++
+		}
+	}
+	voters := v.voters()
+	atTheLimit := voters%2 == 0 && failedVoters == voters/2-1
+	isSingleReboot := failed == 1 && (v.Size == voters || v.Size == len(v.Servers))
+	if !atTheLimit || isSingleReboot || !v.sparesVoter(r) {
+		return Change{}
+	}
+	s, _ := v.longestSilent(func(s Server) bool { return s.Voter && v.hasFailed(s, r) })
+	c, _ := v.resign(s, r)
+	return c
 }
 
 // place returns the next step for one requesting server, or the reason to wait.

@@ -46,6 +46,9 @@ func TestDepartedServersGo(t *testing.T) {
 		}
 		due := func(s Server) Kind {
 			h := v.Health[s.ID]
+			if r.Interchangeable && v.restoreTolerance(r).Server.ID == s.ID { // TestFailedServerStaysUnlessReplaced has its cases
+				return Demote
+			}
 			dead := h.Silent > r.ForgetAfter || (s.Voter && h.Silent >= time.Hour)
 			left := r.Interchangeable && h.Presence == Left && h.Silent > 0
 			switch {
@@ -177,7 +180,11 @@ func TestFailedServerStaysUnlessReplaced(t *testing.T) {
 		{name: "a server returns meanwhile", size: 5, before: "A B C D! e", after: "A B C D E"},
 		{name: "two return meanwhile", size: 5, before: "A B C! d e", after: "A B C D E"},
 		{name: "the cluster was enlarged", size: 3, before: "A B C D! E!", after: "A B C D E"},
-		{name: "the size is unknown", before: "A B C! D", after: "A B C D"},
+		{name: "the size is unknown", before: "A B C! D", after: "A B c D"},
+		{name: "a refresh follows a scale-down", size: 5, before: "A B C! d", after: "A B c D"},
+		{name: "the same, one server later", size: 5, before: "A B! c! D e", after: "A b c D E"},
+		{name: "one of six fails", size: 6, before: "A B C D E F!", after: "A B C D E F"},
+		{name: "the second of six fails", size: 6, before: "A B C D E! F!", after: "A B C D e F"},
 		{name: "the old server stops last", size: 3, before: "A B C! D", after: "A B D"},
 		{name: "the old server stops first", size: 3, before: "A B C! d", after: "A B D"},
 		{name: "the new server has not caught up", size: 4, before: "A B C D! e+", after: "A B C D e"},

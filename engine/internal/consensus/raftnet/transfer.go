@@ -14,7 +14,7 @@ import (
 // way because its links fail, and a path that drops large packets lets no TLS handshake pass. So the request that starts
 // the successor's election waits for the connection of the heartbeats. A heartbeat never waits, because the lease depends on it.
 
-// heartbeatWait limits that wait. It is well below the time after which a leader with stalled disks tries the next follower.
+// heartbeatWait limits that wait. It is well below the time after which the followers start an election themselves.
 const heartbeatWait = 100 * time.Millisecond
 
 // TimeoutNow implements raft.Transport. It still opens a connection if a heartbeat is overdue, or if a read sends the next

@@ -109,7 +109,7 @@ func (e *Endpoints) AutopilotState(w http.ResponseWriter, r *http.Request, p *re
 // Autopilot is how the cluster manages its servers, in Consul's terms. Cluster settings override all fields
 // except MinQuorum.
 type Autopilot struct {
-	// CleanupDeadServers demotes a voter that stays unresponsive. The server is never removed.
+	// CleanupDeadServers demotes a voter that stays unresponsive. With discovery, it also removes one that was replaced.
 	CleanupDeadServers bool
 	// LastContactThreshold and MaxTrailingLogs are the limits within which a new server counts as caught up.
 	LastContactThreshold time.Duration
