@@ -31,6 +31,7 @@ func (p *Pool) Leave(ctx context.Context) error {
 		defer close(p.leaving)
 		p.awaitJoin()
 		err := s.Leave()
+		time.Sleep(p.cfg.Probe) // the node responds to probes until the others have heard of its leave
 		p.confirmLeave(s)
 		done <- err
 	}()

@@ -316,7 +316,10 @@ func (p *Pool) serfConfig(t *transport) *serf.Config {
 	c.ReconnectInterval, c.ReapInterval = 10*probe, 15*probe
 	c.ReconnectTimeout, c.TombstoneTimeout = p.cfg.ReconnectTimeout, 24*time.Hour
 	c.ReconnectTimeoutOverride = advertisedTimeouts{}
-	c.BroadcastTimeout, c.LeavePropagateDelay = 3*probe, probe
+	// Before it prunes a leaving member, serf sleeps for the sum of these two while it holds the lock of all members. The sum is
+	// therefore zero, and Pool.Leave itself waits for a leave to propagate.
+	c.BroadcastTimeout = 3 * probe
+	c.LeavePropagateDelay = -c.BroadcastTimeout
 	c.UserEventSizeLimit = maxEnvelope
 	c.MinQueueDepth = 4096
 	if m.SecretKey = p.cfg.Key; p.keys != nil {
