@@ -51,7 +51,8 @@ func (n *Node) claimProblems(now time.Time) (found []api.Problem) {
 		found = append(found, api.Problem{
 			Kind: string(health.OtherCluster), What: "another cluster has a member with this server's name and address", Why: claim.Why,
 			Next: fmt.Sprintf("If this server is that member and has lost its disk, it leads a second cluster: stop it, move the contents of %s elsewhere, "+
-				"add %s to retry_join, and start it. Otherwise run holdfast force-leave -prune %s in that cluster", n.cfg.Stores[0].Path, claim.Address, n.cfg.Node),
+				"add %s to retry_join, and start it. Otherwise that cluster stops calling after its reconnect_timeout, or after holdfast force-leave %s there",
+				n.cfg.Stores[0].Path, claim.Address, n.cfg.Node),
 		})
 	}
 	return found

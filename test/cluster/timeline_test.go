@@ -308,7 +308,8 @@ func TestTimelinePermissions(t *testing.T) {
 				if e.Author != nil {
 					t.Errorf("the author is visible: %+v", e)
 				}
-				if !slices.Contains([]api.TimelineKind{api.TimelineStart, api.TimelineExit, api.TimelineElection, api.TimelineQuorum, api.TimelineFinding}, e.Kind) {
+				public := []api.TimelineKind{api.TimelineStart, api.TimelineExit, api.TimelineElection, api.TimelineQuorum, api.TimelineFinding, api.TimelineMembership}
+				if !slices.Contains(public, e.Kind) {
 					all = append(all, fmt.Sprint(e.Kind, " ", e.Node, " ", e.Subject))
 				}
 			}
