@@ -33,7 +33,9 @@ func (n *Node) clusterOrigin() api.Origin {
 func (n *Node) clusterAddresses() []string {
 	all := slices.Clone(n.front.Configured())
 	for _, s := range n.partitions[0].members.Servers() {
-		all = append(all, s.Address)
+		if s.Removed == 0 { // the address of a removed server is likely to be another machine's by now
+			all = append(all, s.Address)
+		}
 	}
 	return all
 }
@@ -51,8 +53,8 @@ func (n *Node) claimProblems(now time.Time) (found []api.Problem) {
 		found = append(found, api.Problem{
 			Kind: string(health.OtherCluster), What: "another cluster has a member with this server's name and address", Why: claim.Why,
 			Next: fmt.Sprintf("If this server is that member and has lost its disk, it leads a second cluster: stop it, move the contents of %s elsewhere, "+
-				"add %s to retry_join, and start it. Otherwise that cluster stops calling after its reconnect_timeout, or after holdfast force-leave %s there",
-				n.cfg.Stores[0].Path, claim.Address, n.cfg.Node),
+				"add %s to retry_join, and start it. Otherwise this server is not affected. The calls end once that cluster has replaced its member, and its reconnect_timeout has passed",
+				n.cfg.Stores[0].Path, claim.Address),
 		})
 	}
 	return found

@@ -145,6 +145,9 @@ func TestSuccessor(t *testing.T) {
 func TestFirstCluster(t *testing.T) {
 	own, other, empty := Response{ClusterID: "own"}, Response{ClusterID: "other"}, Response{}
 	listing := Response{ClusterID: "own", Servers: servers("a@1 b@2 c@3")}
+	outdated := Response{ClusterID: "other", Servers: servers("x@1 y@2 z@3")}
+	removed := server("y@2")
+	removed.Removed = 1
 	chosen := Response{ClusterID: "other", Chosen: true}
 
 	one, two, three := Node{Configured: addresses("1")}, Node{Configured: addresses("1 2")}, Node{Configured: addresses("1 2 3")}
@@ -153,32 +156,34 @@ func TestFirstCluster(t *testing.T) {
 	joiner.Self, founder.Self = server("c@3"), server("c@3")
 	founder.Founder = true
 	check(t, map[string]decision{
-		"nothing responds":               {three, nil, None, ""},
-		"only empty servers":             {three, at("a@1 b@2", empty), None, ""},
-		"its only address":               {one, at("a@1", own), MostAddresses, "own"},
-		"one of two":                     {two, at("x@1", other), None, "other"},
-		"a host with both IP versions":   {Node{Configured: append(addresses("1"), "[fd00::1]:8300")}, at("a@1", own), OnlyCluster, "own"},
-		"its servers are still empty":    {three, and(at("a@1 b@2", empty), at("x@3", other)), None, "other"},
-		"it assists a founder":           {joiner, and(at("x@1", other), at("b@2", Response{Founder: true})), None, "other"},
-		"one of three":                   {three, at("x@1", other), None, "other"},
-		"one of three, with its key":     {keyed, at("a@1", own), OnlyCluster, "own"},
-		"one that lists the others":      {three, at("a@1", listing), MostAddresses, "own"},
-		"one with the same retry_join":   {three, at("a@1", Response{ClusterID: "own", Known: addresses("1 2 3")}), MostAddresses, "own"},
-		"two of five":                    {Node{Configured: addresses("1 2 3 4 5")}, at("a@1 b@2", own), OnlyCluster, "own"},
-		"two against one":                {three, and(at("a@1 b@2", own), at("x@3", other)), MostAddresses, "own"},
-		"one against one":                {keyed, and(at("a@1", own), at("x@3", other)), None, "other"},
-		"an emptied server beside it":    {three, and(at("a@1", other), at("b@2", listing)), MostAddresses, "own"},
-		"an operator settles a doubt":    {three, and(at("a@1", own), at("x@3", chosen)), Chosen, "other"},
-		"a join does not overrule most":  {three, and(at("a@1 b@2", own), at("x@9", chosen)), MostAddresses, "own"},
-		"a seed, and an empty server":    {joiner, and(at("a@1", own), at("b@2", empty)), OnlyCluster, "own"},
-		"a neighbour, and a founder":     {founder, and(at("x@1", other), at("b@2", empty)), None, "other"},
-		"a neighbour, and silence":       {joiner, at("x@1", other), None, "other"},
-		"it had a server at the address": {joiner, at("x@1", Response{ClusterID: "other", Servers: servers("x@1 z@3")}), None, "other"},
-		"it has this server as a member": {founder, at("a@1", Response{ClusterID: "own", Servers: servers("a@1 c@3")}), MostAddresses, "own"},
-		"another datacenter":             {Node{Datacenter: "prod"}, at("a@1", Response{ClusterID: "other", Datacenter: "staging", Chosen: true}), None, ""},
-		"the datacenter in capitals":     {Node{Datacenter: "prod"}, at("a@1", Response{ClusterID: "own", Datacenter: "PROD"}), OnlyCluster, "own"},
-		"another name":                   {Node{Cluster: "orders"}, at("a@1", Response{ClusterID: "other", Cluster: "users"}), None, ""},
-		"another configured ID":          {Node{ClusterID: "own"}, at("a@1", other), None, ""},
+		"nothing responds":                    {three, nil, None, ""},
+		"only empty servers":                  {three, at("a@1 b@2", empty), None, ""},
+		"its only address":                    {one, at("a@1", own), MostAddresses, "own"},
+		"one of two":                          {two, at("x@1", other), None, "other"},
+		"a host with both IP versions":        {Node{Configured: append(addresses("1"), "[fd00::1]:8300")}, at("a@1", own), OnlyCluster, "own"},
+		"its servers are still empty":         {three, and(at("a@1 b@2", empty), at("x@3", other)), None, "other"},
+		"it assists a founder":                {joiner, and(at("x@1", other), at("b@2", Response{Founder: true})), None, "other"},
+		"one of three":                        {three, at("x@1", other), None, "other"},
+		"one of three, with its key":          {keyed, at("a@1", own), OnlyCluster, "own"},
+		"one that lists the others":           {three, at("a@1", listing), OnlyCluster, "own"},
+		"one with the same retry_join":        {three, at("a@1", Response{ClusterID: "own", Known: addresses("1 2 3")}), OnlyCluster, "own"},
+		"one that has removed a server there": {three, at("x@1", Response{ClusterID: "other", Servers: []contract.Server{removed}}), None, "other"},
+		"one that lists a server of its own":  {three, and(at("x@1", outdated), at("b@2 c@3", own)), MostAddresses, "own"},
+		"two of five":                         {Node{Configured: addresses("1 2 3 4 5")}, at("a@1 b@2", own), OnlyCluster, "own"},
+		"two against one":                     {three, and(at("a@1 b@2", own), at("x@3", other)), MostAddresses, "own"},
+		"one against one":                     {keyed, and(at("a@1", own), at("x@3", other)), None, "other"},
+		"an emptied server beside it":         {three, and(at("a@1", other), at("b@2", listing)), OnlyCluster, "own"},
+		"an operator settles a doubt":         {three, and(at("a@1", own), at("x@3", chosen)), Chosen, "other"},
+		"a join does not overrule most":       {three, and(at("a@1 b@2", own), at("x@9", chosen)), MostAddresses, "own"},
+		"a seed, and an empty server":         {joiner, and(at("a@1", own), at("b@2", empty)), OnlyCluster, "own"},
+		"a neighbour, and a founder":          {founder, and(at("x@1", other), at("b@2", empty)), None, "other"},
+		"a neighbour, and silence":            {joiner, at("x@1", other), None, "other"},
+		"it had a server at the address":      {joiner, at("x@1", Response{ClusterID: "other", Servers: servers("x@1 z@3")}), None, "other"},
+		"it has this server as a member":      {founder, at("a@1", Response{ClusterID: "own", Servers: servers("a@1 c@3")}), OnlyCluster, "own"},
+		"another datacenter":                  {Node{Datacenter: "prod"}, at("a@1", Response{ClusterID: "other", Datacenter: "staging", Chosen: true}), None, ""},
+		"the datacenter in capitals":          {Node{Datacenter: "prod"}, at("a@1", Response{ClusterID: "own", Datacenter: "PROD"}), OnlyCluster, "own"},
+		"another name":                        {Node{Cluster: "orders"}, at("a@1", Response{ClusterID: "other", Cluster: "users"}), None, ""},
+		"another configured ID":               {Node{ClusterID: "own"}, at("a@1", other), None, ""},
 	})
 }
 

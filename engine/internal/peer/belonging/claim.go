@@ -25,7 +25,7 @@ func (n *Node) claimant(clusters []cluster) Verdict {
 
 // isConfiguredFor reports whether the node's retry_join has another server of a cluster.
 func (n *Node) isConfiguredFor(c cluster) bool {
-	for address := range n.addressesOf(c) {
+	for address := range n.addressesOf(c, nil) {
 		if address != n.Self.Address && slices.Contains(n.Configured, address) {
 			return true
 		}

@@ -23,20 +23,20 @@ func (n *Node) first(clusters []cluster, responses []Response) Verdict {
 
 // configuredCluster returns the cluster that the node's retry_join stands for. It reorders clusters.
 func (n *Node) configuredCluster(clusters []cluster, responses []Response) Verdict {
-	slices.SortStableFunc(clusters, func(a, b cluster) int { return len(n.addressesOf(b)) - len(n.addressesOf(a)) })
+	slices.SortStableFunc(clusters, func(a, b cluster) int { return len(n.addressesOf(b, responses)) - len(n.addressesOf(a, responses)) })
 	best := clusters[0]
-	held, rivals := n.addressesOf(best), 0
+	held, rivals := n.addressesOf(best, responses), 0
 	for _, c := range clusters[1:] {
-		rivals += len(n.addressesOf(c))
+		rivals += len(n.addressesOf(c, responses))
 	}
 	if len(held) <= rivals {
 		return best.doubt("another cluster responds at " + clusters[1][0].Address)
 	}
 
 	configured := slices.Compact(slices.Sorted(slices.Values(n.Configured)))
-	leading := 0
+	leading := 0 // only responses count here, because a client node asks no further once it has most
 	for _, address := range configured {
-		if held[address] {
+		if slices.ContainsFunc(best, func(r *Response) bool { return r.Address == address }) {
 			leading++
 		}
 	}
@@ -52,7 +52,7 @@ func (n *Node) configuredCluster(clusters []cluster, responses []Response) Verdi
 // restsOnOneAddress reports whether nothing but one address connects the node with a cluster, while another address of its
 // configuration may lead to its own. One of the other IP version does not count, because a host name may have one of each.
 func (n *Node) restsOnOneAddress(c cluster, responses []Response) bool {
-	held := n.addressesOf(c)
+	held := n.addressesOf(c, responses)
 	if len(held) > 1 || n.Authenticated {
 		return false
 	}
@@ -78,12 +78,14 @@ func (n *Node) mayHaveOwnCluster(address string, responses []Response) bool {
 
 // addressesOf returns the addresses that connect the node with a cluster: those at which the cluster has responded, those of
 // the node's configuration that the cluster knows too, and the node's own if the cluster expects it there.
-func (n *Node) addressesOf(c cluster) map[string]bool {
+// The address of a removed server does not count, nor one at which another cluster has responded.
+func (n *Node) addressesOf(c cluster, responses []Response) map[string]bool {
 	held := map[string]bool{}
 	for _, r := range c {
 		held[r.Address] = true
 		for _, s := range r.Servers {
-			if n.isSelf(s) || (s.Address != n.Self.Address && slices.Contains(n.Configured, s.Address)) {
+			shared := n.isSelf(s) || (s.Address != n.Self.Address && slices.Contains(n.Configured, s.Address))
+			if shared && s.Removed == 0 {
 				held[s.Address] = true
 			}
 		}
@@ -91,6 +93,11 @@ func (n *Node) addressesOf(c cluster) map[string]bool {
 			if address == n.Self.Address || slices.Contains(n.Configured, address) {
 				held[address] = true
 			}
+		}
+	}
+	for _, r := range responses {
+		if r.ClusterID != "" && r.ClusterID != c.id() {
+			delete(held, r.Address)
 		}
 	}
 	return held

@@ -30,9 +30,10 @@ func (c *Client) currentDoubt() *doubt {
 // howToMove tells an operator how to move the node to the cluster of the server at an address.
 func (c *Client) howToMove(address string) string {
 	if c.cfg.Dir == "" {
-		return fmt.Sprintf("list only that cluster's servers in retry_join, such as %s, and restart this node", address)
+		return "list only that cluster's servers in retry_join, and restart this node"
 	}
-	return fmt.Sprintf("run holdfast join -other-cluster %s on this node. If no token works here, stop the node, delete %s, and start it", address, c.knownPath())
+	return fmt.Sprintf("run holdfast join -other-cluster %s on this node. "+
+		"If no token works here, stop the node, delete %s, list only that cluster's servers in retry_join, and start it", address, c.knownPath())
 }
 
 // doubtProblem describes a verdict without evidence, with the command that overrules it.
@@ -43,7 +44,8 @@ func (c *Client) doubtProblem(v belonging.Verdict, self *belonging.Node) api.Pro
 		p.Next = "Restore the connection to this node's servers, and correct its retry_join or its datacenter"
 	case self.Former.ID == "":
 		p.What = "this node cannot tell which cluster is its own"
-		p.Next = fmt.Sprintf("If that is this node's cluster, run holdfast join %s on this node. Otherwise remove that address from retry_join", v.Address)
+		p.Next = fmt.Sprintf("If that is this node's cluster, run holdfast join %s on this node, or list only its servers in retry_join and restart. "+
+			"Otherwise remove that address from retry_join", v.Address)
 	default:
 		p.Next = "Restore the connection to this node's servers. If that cluster has replaced them, " + c.howToMove(v.Address)
 	}
