@@ -100,6 +100,8 @@ type Verdict struct {
 	ClusterID, Address string
 	// Why explains why a cluster that has responded is not accepted.
 	Why string
+	// Pending means that the cluster has the evidence, and that only Patience is not over yet.
+	Pending bool
 }
 
 // Decide returns the cluster that a node belongs to, given the responses to its search.

@@ -103,6 +103,7 @@ func TestSuccessor(t *testing.T) {
 	wasOff, upgraded, single := named, named, client("a@1", "1")
 	wasOff.Former.WatchedSince = since.Add(time.Hour)
 	upgraded.Former.ServedAt = time.Time{}
+	single.Former.Absent = 0
 	rejoined := Response{ClusterID: "other", Origin: api.Origin{Predecessors: []api.Predecessor{{ClusterID: "own", At: before, Node: "a"}}}}
 	check(t, map[string]decision{
 		"an outage":                           {named, nil, None, ""},

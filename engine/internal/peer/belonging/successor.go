@@ -28,8 +28,12 @@ func (n *Node) successor(clusters []cluster, responses []Response) Verdict {
 		return verdict
 	}
 
+	if i := slices.IndexFunc(clusters, func(c cluster) bool { return n.hasYieldedTo(c, responses) }); i >= 0 {
+		return clusters[i].accept(Continues) // an abandoned second cluster never serves again, so there is nothing to wait for
+	}
+
 	evidence := Continues
-	found := filter(clusters, func(c cluster) bool { return n.isContinuedBy(c, responses) || n.hasYieldedTo(c, responses) })
+	found := filter(clusters, func(c cluster) bool { return n.isRestoredIn(c, responses) })
 	if len(found) == 0 {
 		evidence = InPlace
 		found = filter(clusters, func(c cluster) bool { return n.isNew(c) && n.isReplacedBy(c) })
@@ -40,7 +44,9 @@ func (n *Node) successor(clusters []cluster, responses []Response) Verdict {
 	case len(found) > 1:
 		return found[0].doubt("the cluster at " + found[1][0].Address + " has the same evidence of replacing this node's cluster")
 	case n.Former.Absent < Patience:
-		return found[0].doubt("this node waits for its own servers for " + Patience.String() + " before it follows that cluster")
+		verdict := found[0].doubt("this node waits for its own servers for " + Patience.String() + " before it follows that cluster")
+		verdict.Pending = true
+		return verdict
 	}
 	return found[0].accept(evidence)
 }
@@ -49,14 +55,12 @@ func filter(clusters []cluster, keep func(cluster) bool) []cluster {
 	return slices.DeleteFunc(slices.Clone(clusters), func(c cluster) bool { return !keep(c) })
 }
 
-// isContinuedBy reports whether a cluster has taken over from the node's.
-func (n *Node) isContinuedBy(c cluster, responses []Response) bool {
+// isRestoredIn reports whether a cluster has restored a backup of the node's, since that last served.
+func (n *Node) isRestoredIn(c cluster, responses []Response) bool {
 	continues := func(p api.Predecessor) bool {
 		switch {
 		case p.ClusterID != n.Former.ID:
 			return false
-		case p.Node != "": // an abandoned second cluster never serves again
-			return true
 		case p.At.Before(n.Former.WatchedSince) && n.restsOnOneAddress(c, responses): // it may be a test copy from while the node was off
 			return false
 		}
@@ -72,7 +76,10 @@ func (n *Node) isSinceServed(t time.Time) bool {
 
 // hasYieldedTo reports whether the node's server has stopped serving a second cluster for another one.
 func (n *Node) hasYieldedTo(c cluster, responses []Response) bool {
-	return slices.ContainsFunc(responses, func(r Response) bool { return r.ClusterID == n.Former.ID && r.Origin.YieldsTo == c.id() })
+	isQuarantined := func(r Response) bool { return r.ClusterID == n.Former.ID && r.Origin.YieldsTo == c.id() }
+	hasRejoined := func(p api.Predecessor) bool { return p.ClusterID == n.Former.ID && p.Node != "" }
+	return slices.ContainsFunc(responses, isQuarantined) ||
+		slices.ContainsFunc(c, func(r *Response) bool { return slices.ContainsFunc(r.Origin.Predecessors, hasRejoined) })
 }
 
 // isNew reports whether a cluster is known to have been bootstrapped since the node's last served.

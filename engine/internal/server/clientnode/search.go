@@ -173,6 +173,10 @@ func (c *Client) watchForRebuild() {
 		}
 		configured := c.configured(c.ctx)
 		found, err := c.findCluster(c.withKnownServers(configured), c.describe(configured))
+		if found.Pending && retry.Sleep(c.ctx, belonging.Patience) { // the next refusal may take longer
+			configured = c.configured(c.ctx)
+			found, err = c.findCluster(c.withKnownServers(configured), c.describe(configured))
+		}
 		if err != nil || found.Evidence == belonging.SameID || c.servers.Ready() {
 			continue
 		}
