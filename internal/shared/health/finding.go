@@ -138,7 +138,7 @@ var kinds = []kindInfo{
 	{EngineExited, down | repairable, "An engine exited unexpectedly", "has an engine that stays up"},
 	{EngineStopped, down | repairable, "An engine is stopped", "runs its engine again"},
 	{EngineStarting, down | repairable, "An engine is starting", "has started its engine"},
-	{OtherCluster, 0, "A node has found another cluster, and does not join it", "has stopped finding another cluster"},
+	{OtherCluster, 0, "A node has found another cluster, and does not join it", "has stopped meeting another cluster"},
 	{CutOff, down, "A node is cut off from the leader", "reaches the leader again"},
 	{LinkFailed, noQuorum, "A network link between two nodes fails", "has working links to the other nodes again"},
 	{DiskFailed, noQuorum | atRisk, "A data disk is failing", "can store data again"},
