@@ -31,9 +31,13 @@ func (n *Node) clusterOrigin() api.Origin {
 
 // clusterAddresses returns those at which a new client node may have been told to find this cluster.
 func (n *Node) clusterAddresses() []string {
-	all := slices.Clone(n.front.Configured())
-	for _, s := range n.partitions[0].members.Servers() {
-		if s.Removed == 0 { // the address of a removed server is likely to be another machine's by now
+	servers := n.partitions[0].members.Servers()
+	// The address of a removed server is likely to be another machine's by now.
+	all := slices.DeleteFunc(slices.Clone(n.front.Configured()), func(address string) bool {
+		return slices.ContainsFunc(servers, func(s Server) bool { return s.Address == address && s.Removed != 0 })
+	})
+	for _, s := range servers {
+		if s.Removed == 0 {
 			all = append(all, s.Address)
 		}
 	}

@@ -100,7 +100,8 @@ func (g *Gatherer) findCluster(ctx context.Context, configured []string, found f
 		return nil, ""
 	}
 	if verdict.Evidence == belonging.None {
-		return nil, fmt.Sprintf("%s. If that is this server's cluster, run holdfast join %s on this server. Otherwise remove that address from retry_join",
+		return nil, fmt.Sprintf("%s. If that is this server's cluster, run holdfast join %s on this server, or list only its servers in retry_join and restart. "+
+			"Otherwise remove that address from retry_join",
 			verdict.Why, verdict.Address)
 	}
 	member = &found.servers[slices.IndexFunc(found.servers, func(a announcement) bool { return a.ClusterID == verdict.ClusterID })]

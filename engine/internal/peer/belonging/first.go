@@ -15,13 +15,15 @@ import (
 func (n *Node) first(clusters []cluster, responses []Response) Verdict {
 	verdict := n.configuredCluster(clusters, responses)
 	chosen := filter(clusters, func(c cluster) bool { return slices.ContainsFunc(c, func(r *Response) bool { return r.Chosen }) })
-	if len(chosen) == 1 && verdict.Evidence != MostAddresses { // a script of a neighbour may have chosen an outdated address
+	// A script of a neighbour may have chosen an outdated address, so that does not overrule most of the configured ones.
+	isSettled := verdict.Evidence != None && n.isMost(n.addressesOf(clusters[0], responses))
+	if len(chosen) == 1 && !isSettled {
 		return chosen[0].accept(Chosen)
 	}
 	return verdict
 }
 
-// configuredCluster returns the cluster that the node's retry_join stands for. It reorders clusters.
+// configuredCluster returns the cluster that the node's retry_join stands for. It sorts that cluster to the front.
 func (n *Node) configuredCluster(clusters []cluster, responses []Response) Verdict {
 	slices.SortStableFunc(clusters, func(a, b cluster) int { return len(n.addressesOf(b, responses)) - len(n.addressesOf(a, responses)) })
 	best := clusters[0]
@@ -33,20 +35,24 @@ func (n *Node) configuredCluster(clusters []cluster, responses []Response) Verdi
 		return best.doubt("another cluster responds at " + clusters[1][0].Address)
 	}
 
-	configured := slices.Compact(slices.Sorted(slices.Values(n.Configured)))
-	leading := 0 // only responses count here, because a client node asks no further once it has most
-	for _, address := range configured {
-		if slices.ContainsFunc(best, func(r *Response) bool { return r.Address == address }) {
-			leading++
-		}
+	responding := map[string]bool{} // only responses count here, because a client node asks no further once it has most
+	for _, r := range best {
+		responding[r.Address] = true
 	}
 	switch {
-	case 2*leading > len(configured):
+	case n.isMost(responding):
 		return best.accept(MostAddresses)
 	case n.restsOnOneAddress(best, responses):
 		return best.doubt("it knows none of the other addresses in retry_join, which may be those of this node's own cluster")
 	}
 	return best.accept(OnlyCluster)
+}
+
+// isMost reports whether some addresses include most of the configured ones.
+func (n *Node) isMost(addresses map[string]bool) bool {
+	configured := slices.Compact(slices.Sorted(slices.Values(n.Configured)))
+	total := len(configured)
+	return 2*len(slices.DeleteFunc(configured, func(address string) bool { return !addresses[address] })) > total
 }
 
 // restsOnOneAddress reports whether nothing but one address connects the node with a cluster, while another address of its
@@ -82,7 +88,6 @@ func (n *Node) mayHaveOwnCluster(address string, responses []Response) bool {
 func (n *Node) addressesOf(c cluster, responses []Response) map[string]bool {
 	held := map[string]bool{}
 	for _, r := range c {
-		held[r.Address] = true
 		for _, s := range r.Servers {
 			shared := n.isSelf(s) || (s.Address != n.Self.Address && slices.Contains(n.Configured, s.Address))
 			if shared && s.Removed == 0 {
@@ -90,7 +95,8 @@ func (n *Node) addressesOf(c cluster, responses []Response) map[string]bool {
 			}
 		}
 		for _, address := range r.Known {
-			if address == n.Self.Address || slices.Contains(n.Configured, address) {
+			removed := slices.ContainsFunc(r.Servers, func(s contract.Server) bool { return s.Address == address && s.Removed != 0 })
+			if !removed && (address == n.Self.Address || slices.Contains(n.Configured, address)) {
 				held[address] = true
 			}
 		}
@@ -99,6 +105,9 @@ func (n *Node) addressesOf(c cluster, responses []Response) map[string]bool {
 		if r.ClusterID != "" && r.ClusterID != c.id() {
 			delete(held, r.Address)
 		}
+	}
+	for _, r := range c {
+		held[r.Address] = true
 	}
 	return held
 }

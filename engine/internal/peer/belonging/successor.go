@@ -28,8 +28,8 @@ func (n *Node) successor(clusters []cluster, responses []Response) Verdict {
 		return verdict
 	}
 
-	if i := slices.IndexFunc(clusters, func(c cluster) bool { return n.hasYieldedTo(c, responses) }); i >= 0 {
-		return clusters[i].accept(Continues) // an abandoned second cluster never serves again, so there is nothing to wait for
+	if first := filter(clusters, func(c cluster) bool { return n.hasYieldedTo(c, responses) }); len(first) == 1 {
+		return first[0].accept(Continues) // an abandoned second cluster never serves again, so there is nothing to wait for
 	}
 
 	evidence := Continues

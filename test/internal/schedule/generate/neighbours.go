@@ -72,6 +72,7 @@ func Beside(n Neighbourhood) schedule.Schedule {
 	}
 	if n.Outage == AllServersMove {
 		s.Cluster.Discovery = schedule.ByTag
+		s.wait(10 * time.Second) // an idle node knows only to a few seconds when it was last served
 		s.do(schedule.Kill, schedule.Servers)
 		s.do(schedule.Readdress, schedule.Servers)
 		s.do(schedule.TakeOver, schedule.Servers)
