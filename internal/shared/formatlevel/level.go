@@ -57,3 +57,7 @@ const (
 
 // Latest is the newest level that this binary supports.
 const Latest = next - 1
+
+// Floor is the lowest level at which a partition serves. It is the newest level of the previous release, which can therefore
+// still run beside this one. Only the state machine and the readers of files know the levels below it.
+const Floor = V17
