@@ -38,7 +38,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/links"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/publisher"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -177,6 +176,9 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline, listening bool
 	if n.stores, err = stores.Lock(n.storeOptions()); err != nil {
 		return err
 	}
+	if err := n.front.PrepareKey(); err != nil {
+		return err
+	}
 	if err := n.loadServers(); err != nil {
 		return err
 	}
@@ -185,7 +187,6 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline, listening bool
 			return err
 		}
 	}
-	n.front.BeginKeyProof(cfg.Servers)
 	n.front.SetSettings(n.stores.CachedSettings())
 	if err := n.openPartitions(ctx, clock); err != nil {
 		return err
@@ -208,7 +209,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline, listening bool
 	n.console = console.Start(console.Config{Source: n, Peer: surveyor, Writes: &n.writes, Logger: n.log.Named("console"), Datacenter: cfg.datacenter()})
 	n.startTimeline()
 	n.front.Every(time.Second, n.measure)
-	n.front.StartGossip(frontend.RoleServer, n.services, cfg.Stores[0].Path, first.members.Others, func() bool { return first.State().Level() >= kv.Level10 })
+	n.front.StartGossip(frontend.RoleServer, n.services, cfg.Stores[0].Path, first.members.Others)
 	n.front.Mux().WatchPaths()
 	n.trackServers()
 	awaited := n.front.Pending() // clients are waiting, so the API does not wait for a leader

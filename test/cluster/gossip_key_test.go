@@ -31,9 +31,6 @@ type keyUse func(*node.Gossip)
 
 func withKey(key string) keyUse { return func(g *node.Gossip) { g.Key = []byte(key) } }
 
-// asOlderNode has the cluster's key, and neither gives nor demands a proof, like 0.5.0.
-func asOlderNode(g *node.Gossip) { g.Key, g.SparesServerPort = []byte(clusterKey), true }
-
 // A keyedCluster is a cluster without TLS whose nodes use the key as uses states at their start.
 type keyedCluster struct {
 	*Cluster
@@ -116,35 +113,17 @@ func (c *keyedCluster) expectRefused(name string, use keyUse, cause string) {
 	}
 }
 
-// exception returns the notice of a node that does not require the key, or the empty string.
-func exception(n interface{ Stores() api.NodeStores }) string {
-	for _, p := range n.Stores().Problems {
-		if strings.Contains(p.What, "does not require the gossip key") {
-			return p.Why
+// expectOptional checks whether all servers report that they do not require the key.
+func (c *keyedCluster) expectOptional(want bool) {
+	c.tb.Helper()
+	for _, name := range c.Names() {
+		got := slices.ContainsFunc(c.Node(name).Stores().Problems, func(p api.Problem) bool {
+			return strings.Contains(p.What, "does not require the gossip key")
+		})
+		if got != want {
+			c.tb.Errorf("%s reports that the key is optional: %v", name, got)
 		}
 	}
-	return ""
-}
-
-func (c *keyedCluster) awaitException(want string, others ...*node.Client) {
-	c.tb.Helper()
-	Eventually(c.tb, fmt.Sprintf("the exception for %q", want), func() error {
-		var got []string
-		for _, name := range c.Names() {
-			var g node.Gossip
-			c.uses[name](&g)
-			if !g.SparesServerPort {
-				got = append(got, exception(c.Node(name)))
-			}
-		}
-		for _, cl := range others {
-			got = append(got, exception(cl))
-		}
-		if slices.ContainsFunc(got, func(why string) bool { return why != want }) {
-			return fmt.Errorf("%q", got)
-		}
-		return nil
-	})
 }
 
 func TestGossipKeyKeepsStrangersOut(t *testing.T) {
@@ -153,7 +132,6 @@ func TestGossipKeyKeepsStrangersOut(t *testing.T) {
 		c := newKeyedCluster(t, withKey(clusterKey))
 		c.expectRefused("other", withKey(otherKey), "different ones")
 		c.expectRefused("keyless", withKey(""), "this node has none")
-		c.expectRefused("older", asOlderNode, "no common gossip key")
 		for _, cause := range []string{"different ones", "the caller has none"} {
 			if n := c.logs["a"].count(cause); n != 1 {
 				t.Errorf("the server has logged %q %d times", cause, n)
@@ -189,13 +167,9 @@ func TestGossipKeyKeepsStrangersOut(t *testing.T) {
 // A node with a key does not follow a cluster that cannot prove it, although that would accept the node.
 func TestGossipKeyRefusesStrangeServers(t *testing.T) {
 	t.Parallel()
-	for name, use := range map[string]keyUse{"no key": withKey(""), "older, with another key": asOlderNode} {
-		t.Run(name, func(t *testing.T) {
-			virtual.Test(t, func(t *testing.T) {
-				newKeyedCluster(t, use).expectRefused("web", withKey(otherKey), "the other node has none, or runs 0.5.0")
-			})
-		})
-	}
+	virtual.Test(t, func(t *testing.T) {
+		newKeyedCluster(t, withKey("")).expectRefused("web", withKey(otherKey), "the other node has none")
+	})
 }
 
 func TestGossipKeyRotation(t *testing.T) {
@@ -241,132 +215,60 @@ func TestGossipKeyIsIntroduced(t *testing.T) {
 				}, name)
 				c.awaitMembers(name, "a:alive b:alive c:alive")
 			}
+			c.expectOptional(round.accept)
 		}
-		c.awaitException("")
 		c.expectRefused("keyless", withKey(""), "this node has none")
 	})
 }
 
-func TestGossipKeyException(t *testing.T) {
+// Whatever a node has stored about older nodes, it requires the key from its first start on.
+func TestGossipKeyIsRequiredAfterUpgrade(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := newKeyedCluster(t, asOlderNode)
-		older := c.join("older", asOlderNode)
-		c.awaitWrite(older)
-		fresh := c.join("fresh", withKey(clusterKey)) // it has no data, so server a has to prove the key as 0.5.0 can
-		c.awaitWrite(fresh)
-		c.restart(withKey(clusterKey), "a", "b")
-		c.awaitException("c; older", fresh)
-		c.restart(withKey(clusterKey), "c")
-		c.awaitException("older", fresh)
-		time.Sleep(2 * c.Node("a").Gossip().SettleTime())
-		c.awaitWrite(older)
-
-		// A stranger gets in meanwhile, but neither prolongs the exception nor keeps its connections.
-		stranger := c.join("stranger", withKey(""))
-		c.awaitWrite(stranger)
-		if err := older.Leave(t.Context()); err != nil {
-			t.Fatal(err)
-		}
-		c.stopClient(older)
-		c.awaitException("", fresh)
-		if status, text := c.request(stranger, http.MethodGet, "/v1/kv/k?raw", ""); status == http.StatusOK {
-			t.Errorf("the stranger still reads %q", text)
-		}
-		c.awaitWrite(fresh)
-
-		c.restart(withKey(clusterKey), "a")
-		if why := exception(c.Node("a")); why != "" {
-			t.Errorf("after a restart, the server makes the exception again: %s", why)
-		}
-		c.expectRefused("late", asOlderNode, "no common gossip key")
-	})
-}
-
-// Up to 0.5.0, servers with different keys replicate.
-func TestGossipKeysDifferAtUpgrade(t *testing.T) {
-	t.Parallel()
-	virtual.Test(t, func(t *testing.T) {
-		c := newKeyedCluster(t, asOlderNode)
-		c.restart(withKey(otherKey), "c")
-		c.restart(withKey(clusterKey), "a", "b")
-		time.Sleep(2 * c.Node("a").Gossip().SettleTime())
-		c.Stop("b")
-		c.awaitWrite(c.Node("a"))
-		if why := exception(c.Node("a")); why != "c" {
-			t.Errorf("the exception is for %q", why)
-		}
-		c.restart(withKey(clusterKey), "b", "c")
-		c.awaitException("")
-	})
-}
-
-// After a power cut, the servers start long before the older client nodes.
-func TestGossipKeyExceptionAwaitsClientNodes(t *testing.T) {
-	t.Parallel()
-	virtual.Test(t, func(t *testing.T) {
-		c := newKeyedCluster(t, asOlderNode)
-		late, lost := c.join("late", asOlderNode), c.join("lost", asOlderNode)
-		c.restart(withKey(clusterKey), c.Names()...)
-		c.awaitException("late; lost")
-		for _, name := range c.Names() {
-			Eventually(t, name+" to save the exception", func() error {
-				text, err := os.ReadFile(filepath.Join(c.Config(name).Stores[0].Path, "key-proof.json"))
-				if !bytes.Contains(text, []byte("late")) || !bytes.Contains(text, []byte("lost")) {
-					return errors.Join(err, errors.New(string(text)))
-				}
-				return nil
-			})
-		}
-		c.stopClient(late)
-		c.stopClient(lost)
+		c := newKeyedCluster(t, func(g *node.Gossip) { g.Key, g.SparesServerPort = []byte(clusterKey), true })
 		for _, name := range c.Names() {
 			c.Stop(name)
+			c.uses[name] = withKey(clusterKey)
 		}
+		c.plant("a", "key-proof.json", `{"version":1,"stage":"excepting","awaited":["b"]}`) // as 0.6.0 writes it
 		for _, name := range c.Names() {
 			c.Start(name)
 		}
-		time.Sleep(2 * c.Node("a").Gossip().SettleTime())
-		c.awaitException("late; lost")
-		for _, name := range c.Names() {
-			c.expectResponse(c.Node(name), "PUT /v1/agent/force-leave/lost?prune", "", http.StatusOK, "")
-		}
-		c.awaitException("late")
-		late = c.join("late", asOlderNode)
-		c.awaitWrite(late)
-		for _, name := range c.Names() {
-			c.awaitMembers(name, "a:alive b:alive c:alive late:alive")
-		}
-		c.stopClient(late)
-		c.awaitMembers("a", "a:alive b:alive c:alive late:failed")
-		c.expectResponse(c.Node("a"), "PUT /v1/agent/force-leave/late?prune", "", http.StatusOK, "")
-		c.awaitException("")
+		c.expectRefused("keyless", withKey(""), "this node has none")
+		c.awaitResponse(c.Node("a"), "/v1/kv/k?raw", "planted")
 	})
 }
 
-// 0.5.0 ignores encrypt_verify_incoming and encrypt_verify_outgoing, and drops unencrypted gossip.
+// plant writes a file into the first store of a stopped server.
+func (c *keyedCluster) plant(name, file, text string) {
+	c.tb.Helper()
+	if err := os.WriteFile(filepath.Join(c.Config(name).Stores[0].Path, file), []byte(text), 0o600); err != nil {
+		c.tb.Fatal(err)
+	}
+}
+
+// The members.json of 0.5.0 shows a node that has encrypted its gossip although encrypt_verify_outgoing was false.
 func TestGossipKeyStillEncryptsAfterUpgrade(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		unverified := func(g *node.Gossip) { g.Key, g.AcceptUnencrypted, g.SendUnencrypted = []byte(clusterKey), true, true }
-		c := newKeyedCluster(t, asOlderNode)
+		c := newKeyedCluster(t, withKey(clusterKey))
 		c.Stop("a")
-		released := fmt.Sprintf(`{"version":1,"left":false,"members":[{"name":"b","address":%q}]}`, c.address("b"))
-		if err := os.WriteFile(filepath.Join(c.Config("a").Stores[0].Path, "members.json"), []byte(released), 0o600); err != nil {
-			t.Fatal(err)
+		c.plant("a", "members.json", fmt.Sprintf(`{"version":1,"left":false,"members":[{"name":"b","address":%q}]}`, c.address("b")))
+		c.uses["a"] = unverified
+		if _, err := c.TryStart("a"); err == nil || !strings.Contains(err.Error(), "remove that setting") {
+			t.Fatalf("the start with unencrypted gossip: %v", err)
 		}
-		for range 2 {
-			c.restart(unverified, "a")
-			c.awaitMembers("a", "a:alive b:alive c:alive")
-			c.awaitMembers("b", "a:alive b:alive c:alive")
-		}
-		c.join("new", unverified)
-		c.awaitMembers("b", "a:alive b:alive c:alive new:alive")
-		for _, name := range []string{"a", "new"} {
-			if c.logs[name].count("ignoring encrypt_verify_outgoing") != 1 {
-				t.Errorf("%s sends unencrypted gossip", name)
+		c.uses["a"] = withKey(clusterKey)
+		c.awaitWrite(c.Start("a"))
+		Eventually(t, "the saved members", func() error {
+			text, err := os.ReadFile(filepath.Join(c.Config("a").Stores[0].Path, "members.json"))
+			if !bytes.Contains(text, []byte("obeys_outgoing")) {
+				return errors.Join(err, errors.New(string(text)))
 			}
-		}
+			return nil
+		})
+		c.restart(unverified, "a")
 	})
 }
 

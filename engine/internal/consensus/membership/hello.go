@@ -96,7 +96,6 @@ func (m *Manager) ask(ctx context.Context, node, addr string, h hello) (helloRes
 	if err := m.opts.Endpoint.Exchange(ctx, peernet.Peer{ID: node, Addr: addr}, h, &w); err != nil {
 		return helloResponse{}, err
 	}
-	m.opts.Endpoint.SetKnowsLineages(node, w.Lineage != nil)
 	if peernet.NodeOf(w.ID) == node { // only the node's name is authenticated
 		m.opts.Endpoint.Remember(peernet.Peer{ID: w.ID, Addr: addr})
 	}
@@ -174,7 +173,6 @@ func (m *Manager) respond(conn net.Conn, from string) error {
 	if !m.opts.Endpoint.Trusts(from) {
 		return m.respondToUnlisted(conn, &h)
 	}
-	m.opts.Endpoint.SetKnowsLineages(from, h.Lineage != nil)
 	if m.opts.Endpoint.Address(h.ID) != h.Address {
 		m.r.Spawn(func() { // verify the new address
 			ctx, cancel := context.WithTimeout(m.ctx, peernet.HandshakeTimeout)

@@ -8,7 +8,7 @@ import "time"
 // maxWithoutUDP is the size of the largest pool whose probes, at one per second, keep its connections open.
 const maxWithoutUDP = int(idleTime / time.Second)
 
-// UDPBlocked reports whether most probes need a handshake because datagrams do not arrive. Members of earlier releases, which
+// UDPBlocked reports whether most probes need a handshake because datagrams do not arrive. Members without a UDP socket, which
 // offer no datagrams, are no evidence of that.
 func (p *Pool) UDPBlocked() bool {
 	t := p.transport.Load()

@@ -28,7 +28,7 @@ import (
 //	request   'c', the length of the node's address (2 bytes, little-endian), the address
 //	response  calledBack or notCalledBack
 //
-// A server that cannot tell closes the connection, as one of an earlier release does.
+// A server that cannot tell closes the connection.
 
 const (
 	calledBack    = 'y'

@@ -25,8 +25,6 @@ type Trust struct {
 	ServersOnly bool
 	// Revoked reports whether a client node's certificate is revoked. keyID may be empty.
 	Revoked func(name, keyID string) bool
-	// Signs reports whether this node signs its events, which makes all nodes ignore unsigned ones. It may be nil.
-	Signs func() bool
 }
 
 // ErrRevoked is the error of Trust.Ask for a node whose certificate is revoked.
@@ -35,7 +33,7 @@ var ErrRevoked = errors.New("the node's certificate is revoked")
 // ErrBusy is the error of Trust.Ask for a server that has no time for the handshake.
 var ErrBusy = errors.New("the node is busy")
 
-// A Statement is what a node reports about itself. A node of an earlier release makes none, so only its certificate's fields are set.
+// A Statement is what a node reports about itself.
 type Statement struct {
 	Address string            `json:"address"`
 	Tags    map[string]string `json:"tags"`
@@ -252,7 +250,7 @@ func (q *inquiry) run(ctx context.Context, t *Trust) {
 		if errors.Is(err, ErrBusy) && !t.ServersOnly { // anyone can respond so, and no node refuses a server
 			err = errNoAddress
 		}
-		if err == nil && s.Address != "" && (s.Address != address || !slices.Contains([]Status{Alive, Left, Failed}, s.Status)) {
+		if err == nil && (s.Address != address || !slices.Contains([]Status{Alive, Left, Failed}, s.Status)) {
 			err = errNoAddress // another machine may forward the connection
 		}
 		if q.address, q.statement, q.err = address, s, err; err == nil || errors.Is(err, ErrRevoked) || inconclusive(err) {
@@ -310,13 +308,8 @@ func (r *record) confirm(q *inquiry) {
 	if m.Status == None {
 		m = r.member
 	}
-	m.Name, m.Address, m.Status, m.Unconfirmed = q.claim.Name, q.address, Alive, false
-	switch {
-	case s.Address != "":
-		m.Tags, m.Status = s.Tags, s.Status
-	case r.confirmed && (q.claim.Status != Alive || q.claim.Address != q.address):
-		m.Tags = r.member.Tags
-	}
+	m.Name, m.Address, m.Unconfirmed = q.claim.Name, q.address, false
+	m.Tags, m.Status = s.Tags, s.Status
 	if q.claim.Status == None && m.Status != Alive {
 		m.Status = None
 	}

@@ -77,29 +77,27 @@ func (h *hearing) round(claims []Member) (before, after string) {
 
 func TestWitness(t *testing.T) {
 	const unchanged = "alive " + home + " own"
-	live, dead, earlier := respondsAt(home, states(Alive, home)), failsWith(errSilent), respondsAt(home, Statement{})
+	live, dead, empty := respondsAt(home, states(Alive, home)), failsWith(errSilent), respondsAt(home, Statement{})
 	for name, test := range map[string]struct {
 		claims []Member
 		node   func(string) (Statement, error)
 		want   string
 	}{
-		"false failure":             {claim(Failed, home, "own"), live, unchanged},
-		"false leave":               {claim(Left, home, "own"), live, unchanged},
-		"false prune":               {nil, live, unchanged},
-		"false address":             {claim(Alive, elsewhere, "own"), live, unchanged},
-		"false ID":                  {claim(Alive, home, "other"), live, unchanged},
-		"failure at a false port":   {claim(Failed, elsewhere, "own"), live, unchanged},
-		"forwarded connection":      {claim(Alive, elsewhere, "own"), respondsAt(elsewhere, states(Alive, home)), unchanged},
-		"invalid statement":         {claim(Alive, home, "other"), respondsAt(home, states(99, home)), unchanged},
-		"out of descriptors":        {claim(Failed, home, "own"), failsWith(syscall.EMFILE), unchanged},
-		"earlier release, failure":  {claim(Failed, home, "other"), earlier, unchanged},
-		"earlier release, address":  {claim(Alive, elsewhere, "other"), earlier, unchanged},
-		"earlier release, new tags": {claim(Alive, home, "new"), earlier, "alive " + home + " new"},
-		"failure":                   {claim(Failed, elsewhere, "other"), dead, "failed " + home + " own"},
-		"leave":                     {claim(Leaving, home, "own"), respondsAt(home, states(Left, home)), "left " + home + " own"},
-		"prune":                     {nil, dead, ""},
-		"move":                      {claim(Alive, elsewhere, "own"), respondsAt(elsewhere, states(Alive, elsewhere)), "alive " + elsewhere + " own"},
-		"revoked":                   {claim(Alive, home, "other"), failsWith(ErrRevoked), "left " + home + " own"},
+		"false failure":           {claim(Failed, home, "own"), live, unchanged},
+		"false leave":             {claim(Left, home, "own"), live, unchanged},
+		"false prune":             {nil, live, unchanged},
+		"false address":           {claim(Alive, elsewhere, "own"), live, unchanged},
+		"false ID":                {claim(Alive, home, "other"), live, unchanged},
+		"failure at a false port": {claim(Failed, elsewhere, "own"), live, unchanged},
+		"forwarded connection":    {claim(Alive, elsewhere, "own"), respondsAt(elsewhere, states(Alive, home)), unchanged},
+		"invalid statement":       {claim(Alive, home, "other"), respondsAt(home, states(99, home)), unchanged},
+		"out of descriptors":      {claim(Failed, home, "own"), failsWith(syscall.EMFILE), unchanged},
+		"an empty statement":      {claim(Alive, home, "new"), empty, unchanged},
+		"failure":                 {claim(Failed, elsewhere, "other"), dead, "failed " + home + " own"},
+		"leave":                   {claim(Leaving, home, "own"), respondsAt(home, states(Left, home)), "left " + home + " own"},
+		"prune":                   {nil, dead, ""},
+		"move":                    {claim(Alive, elsewhere, "own"), respondsAt(elsewhere, states(Alive, elsewhere)), "alive " + elsewhere + " own"},
+		"revoked":                 {claim(Alive, home, "other"), failsWith(ErrRevoked), "left " + home + " own"},
 	} {
 		h := newHearing()
 		h.ask = live

@@ -122,7 +122,7 @@ func (d *datagrams) forget(node string) {
 	d.removeLocked(direction{node, false})
 }
 
-// offer sends a grant on an accepted packet connection. Earlier releases do not read it.
+// offer sends a grant on an accepted packet connection.
 func (d *datagrams) offer(conn net.Conn, from string) {
 	c := &channel{direction: direction{from, false}, grant: newGrant(), trusted: d.recheck(conn, from)}
 	if d.add(c) && conn.SetWriteDeadline(time.Now().Add(writeTime)) == nil {

@@ -95,17 +95,17 @@ func TestProbesNeedNoHandshakes(t *testing.T) {
 // Whatever stops datagrams, the next packet arrives within receiptTime. The test fails unless lost packets are repeated.
 func TestPacketsFallBackToConnections(t *testing.T) {
 	for name, tc := range map[string]struct {
-		without string // the node that behaves like an earlier release
+		without string // the node that has no UDP socket
 		change  func(l *lan, receiver *transport)
 		delay   time.Duration
 		dials   int32
 	}{
-		"datagrams work":        {},
-		"an older sender":       {without: "a", dials: 1},
-		"an older receiver":     {without: "b", dials: 1},
-		"a new firewall":        {change: func(l *lan, _ *transport) { l.firewall.Store(true) }, delay: receiptTime, dials: 1},
-		"the receiver restarts": {change: func(_ *lan, b *transport) { b.udp.forget("a") }, delay: receiptTime, dials: 1},
-		"a revocation":          {change: func(l *lan, _ *transport) { l.distrust.Store(true) }, dials: 1},
+		"datagrams work":         {},
+		"no UDP at the sender":   {without: "a", dials: 1},
+		"no UDP at the receiver": {without: "b", dials: 1},
+		"a new firewall":         {change: func(l *lan, _ *transport) { l.firewall.Store(true) }, delay: receiptTime, dials: 1},
+		"the receiver restarts":  {change: func(_ *lan, b *transport) { b.udp.forget("a") }, delay: receiptTime, dials: 1},
+		"a revocation":           {change: func(l *lan, _ *transport) { l.distrust.Store(true) }, dials: 1},
 	} {
 		onLAN(t, func(t *testing.T, l *lan) {
 			l.hasUDP = func(node string) bool { return node != tc.without }

@@ -49,8 +49,8 @@ const (
 // ErrEvent means that an event is invalid.
 var ErrEvent = errors.New("the event was rejected")
 
-// Fire broadcasts an event to all nodes, and returns it with its ID set. Once the servers sign their events, those of
-// other nodes are ignored.
+// Fire broadcasts an event to all nodes, and returns it with its ID set. With Config.Trust, the events of client nodes are
+// ignored.
 func (p *Pool) Fire(e Event) (Event, error) {
 	switch size := len(e.Name) + len(e.Payload); {
 	case e.Name == "":

@@ -62,9 +62,6 @@ func (p *Pool) ForceLeave(name string, prune bool) error {
 	case s == nil:
 		return p.notReady()
 	case !slices.ContainsFunc(p.Members(), func(m Member) bool { return m.Name == name }):
-		if p.cfg.Forget != nil && p.cfg.Forget(name) {
-			return nil
-		}
 		return fmt.Errorf("%w '%s'", ErrUnknown, name)
 	}
 	// A live member cannot be relied on to refute the leave: the broadcast may be lost, and serf erases a pruned member regardless.

@@ -31,9 +31,11 @@ type savedMembers struct {
 	// Left means that the node left gracefully, and does not rejoin automatically.
 	Left    bool   `json:"left"`
 	Members []Seed `json:"members"`
-	// ObeysOutgoing is false if the node has ignored encrypt_verify_outgoing, as releases up to 0.5.0 do.
+	// ObeysOutgoing is false if the node has ignored encrypt_verify_outgoing. Releases up to 0.5.0 always did, and 0.6.0
+	// continued to after an upgrade.
 	ObeysOutgoing bool `json:"obeys_outgoing,omitempty"`
-	// Forgeable means that gossip had no key or accepted unencrypted messages, so that a member may lack the key.
+	// Forgeable means that gossip had no key or accepted unencrypted messages, so that a member may lack the key. Only the
+	// previous release reads it, after a rollback.
 	Forgeable bool `json:"forgeable,omitempty"`
 }
 
@@ -63,19 +65,13 @@ func RememberedAddresses(dir string, rejoin bool) (all []string) {
 	return all
 }
 
-// RememberedNames returns the names in the MemoryFile of dir, unless anyone could have become a member.
-func RememberedNames(dir string) (all []string) {
+// IgnoredOutgoing reports whether the node in dir has so far encrypted its gossip whatever Config.SendUnencrypted was.
+func IgnoredOutgoing(dir string) bool {
 	if dir == "" {
-		return nil
+		return false
 	}
 	m, _ := loadMembers(dir) // the pool logs the error
-	if m.Forgeable {
-		return nil
-	}
-	for _, s := range m.Members {
-		all = append(all, s.Name)
-	}
-	return all
+	return len(m.Members) > 0 && !m.ObeysOutgoing
 }
 
 // maxMemory is the maximum size of MemoryFile in bytes.

@@ -8,7 +8,6 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/google/go-cmp/cmp"
 )
@@ -32,23 +31,5 @@ func TestMemory(t *testing.T) {
 		if m, err := loadMembers(dir); err == nil || len(m.Members) > 0 {
 			t.Errorf("%s: %v %v", name, m, err)
 		}
-	}
-}
-
-// A member without the key would otherwise keep the server port open until it is forgotten.
-func TestForgeableMembersAreNotRemembered(t *testing.T) {
-	for key, want := range map[string][]string{"sixteen bytes...": {"b"}, "": nil} {
-		onLAN(t, func(t *testing.T, l *lan) {
-			l.key = []byte(key)
-			a := l.start("a", "consul")
-			l.start("b", "consul")
-			expectMembers(t, a, 10*time.Second, "a:alive b:alive")
-			if got := RememberedAddresses(a.cfg.Dir, false); len(got) != 1 {
-				t.Fatalf("with the key %q, the saved addresses are %v", key, got)
-			}
-			if diff := cmp.Diff(want, RememberedNames(a.cfg.Dir)); diff != "" {
-				t.Errorf("with the key %q: %s", key, diff)
-			}
-		})
 	}
 }

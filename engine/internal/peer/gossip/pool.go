@@ -40,14 +40,11 @@ type Config struct {
 	Trust *Trust
 	// Key encrypts gossip in addition to TLS. It has 16, 24 or 32 bytes, and is the same on all members.
 	Key []byte
-	// AcceptUnencrypted and SendUnencrypted let nodes with and without Key gossip with each other. plaintext.go has the
-	// conditions for the latter.
+	// AcceptUnencrypted and SendUnencrypted let nodes with and without Key gossip with each other.
 	AcceptUnencrypted, SendUnencrypted bool
 	// Seeds returns the nodes to join. All are contacted until a join succeeds, and afterwards only those that are not
 	// members. It must return when ctx is done.
 	Seeds func(ctx context.Context) []Seed
-	// Forget, if set, gets the name of a node that is forced to leave but is no member. It reports whether the caller knew that node.
-	Forget func(name string) bool
 	// Dir is the directory of MemoryFile. If it is empty, nothing is saved.
 	Dir string
 	// Rejoin makes a node that has left rejoin its saved members.
@@ -150,8 +147,6 @@ type Pool struct {
 	external externalCoordinates
 	keys     *keyringFile          // set before serf; nil unless a keyring is stored
 	keysErr  atomic.Pointer[error] // why the keyring cannot be read
-
-	keepsEncrypting bool // despite Config.SendUnencrypted; set before serf
 }
 
 // Start returns a pool without blocking. Other members are discovered in the background.
@@ -263,10 +258,6 @@ func (p *Pool) create() bool {
 		}
 		p.keysErr.Store(nil)
 	}
-	p.keepsEncrypting = p.cfg.SendUnencrypted && !p.maySendUnencrypted(ctx)
-	if p.keepsEncrypting {
-		p.log.Warn("ignoring encrypt_verify_outgoing = false, because other nodes may accept only encrypted gossip", "next", "Remove it")
-	}
 	udp := newDatagrams(p.cfg.Socket, p.cfg.Recheck)
 	if p.salt != "" {
 		udp.salt = p.salt
@@ -306,7 +297,7 @@ func (p *Pool) serfConfig(t *transport) *serf.Config {
 	m.DisableTcpPings = true                                 // the transport repeats a lost datagram over TCP
 	m.UDPBufferSize, m.EnableCompression = packetSize, false // compression takes a tenth of the CPU time and saves no packets
 	m.DeadNodeReclaimTime = time.Nanosecond                  // a failed node may return at a new address immediately, because it is authenticated
-	m.GossipVerifyIncoming, m.GossipVerifyOutgoing = !p.cfg.AcceptUnencrypted, !p.cfg.SendUnencrypted || p.keepsEncrypting
+	m.GossipVerifyIncoming, m.GossipVerifyOutgoing = !p.cfg.AcceptUnencrypted, !p.cfg.SendUnencrypted
 
 	c := serf.DefaultConfig()
 	c.NodeName, c.Tags, c.MemberlistConfig, c.Logger, c.LogOutput = p.cfg.Node, p.tags(), m, logger, nil
@@ -434,7 +425,7 @@ func (p *Pool) saveMembers() {
 			return
 		}
 		now := savedMembers{
-			Left: p.left.Load(), ObeysOutgoing: !p.keepsEncrypting, Forgeable: p.cfg.AcceptUnencrypted || len(p.cfg.Key) == 0,
+			Left: p.left.Load(), ObeysOutgoing: true, Forgeable: p.cfg.AcceptUnencrypted || len(p.cfg.Key) == 0,
 			Members: append(liveSeeds(p.Members(), p.cfg.Node), p.awaited()...),
 		}
 		if len(now.Members) == 0 && !now.Left || now.equal(saved) { // an isolated node keeps its saved members

@@ -17,7 +17,7 @@ import (
 )
 
 // A server signs its events with a key that it generates at each start, and that the other nodes learn from its Statement. The seal is
-// the last field of the event's JSON object, which earlier releases ignore. It is in base64:
+// the last field of the event's JSON object. It is in base64:
 //
 //	 0            32           40
 //	┌────────────┬────────────┬───────────┐
@@ -113,10 +113,8 @@ func openSeal(name string, payload []byte) (tag string, number uint64) {
 
 // A verifier decides which events are delivered. Only Pool.listen uses it.
 type verifier struct {
-	// informed means that a server has made a statement, and strict that one of them signs. Neither is ever reset.
-	informed, strict bool
-	sources          map[string]*source // by the server's name
-	held             []heldEvent
+	sources map[string]*source // by the server's name
+	held    []heldEvent
 }
 
 // A source is one process of a server that signs its events.
@@ -135,7 +133,6 @@ type heldEvent struct {
 
 // trust records the statement of a server.
 func (v *verifier) trust(server string, s *Statement) {
-	v.informed = true
 	tag := s.Tags[signerTag]
 	if old := v.sources[server]; tag == "" || old != nil && old.tag == tag {
 		return
@@ -143,15 +140,18 @@ func (v *verifier) trust(server string, s *Statement) {
 	if v.sources == nil {
 		v.sources = map[string]*source{}
 	}
-	v.strict, v.sources[server] = true, &source{tag: tag, floor: s.EventFloor}
+	v.sources[server] = &source{tag: tag, floor: s.EventFloor}
 }
 
-// add queues an event for the next release.
+// add queues an event for the next release, unless it has no valid signature.
 func (v *verifier) add(u *serf.UserEvent, now time.Time) {
+	tag, number := openSeal(u.Name, u.Payload)
+	if tag == "" {
+		return
+	}
 	if len(v.held) == maxHeld {
 		v.held = slices.Delete(v.held, 0, 1)
 	}
-	tag, number := openSeal(u.Name, u.Payload)
 	v.held = append(v.held, heldEvent{*u, tag, number, now.Add(eventLifetime)})
 }
 
@@ -166,10 +166,7 @@ func (v *verifier) release(now time.Time) (deliver []serf.UserEvent) {
 				return true
 			}
 		}
-		if e.tag == "" && v.informed && !v.strict {
-			deliver = append(deliver, e.UserEvent)
-		}
-		return e.tag == "" && v.informed || now.After(e.expires)
+		return now.After(e.expires)
 	})
 	return deliver
 }
@@ -192,10 +189,8 @@ func (s *source) first(number uint64) bool {
 	return true
 }
 
-// signs reports whether this node signs its events now.
-func (p *Pool) signs() bool {
-	return p.cfg.Trust != nil && p.cfg.Trust.Signs != nil && p.cfg.Trust.Signs()
-}
+// signs reports whether this node signs its events, which a server with TLS does.
+func (p *Pool) signs() bool { return p.cfg.Trust != nil && !p.cfg.Trust.ServersOnly }
 
 // broadcast sends a JSON object to all nodes.
 func (p *Pool) broadcast(s *serf.Serf, name string, object []byte) error {
@@ -219,7 +214,7 @@ func (p *Pool) releaseEvents() {
 	if p.cfg.Trust == nil {
 		return
 	}
-	if !p.cfg.Trust.ServersOnly { // a server is its own source
+	if p.signs() { // a server is its own source
 		p.verifier.trust(p.cfg.Node, &Statement{Tags: p.tags()})
 	}
 	for _, u := range p.verifier.release(time.Now()) {

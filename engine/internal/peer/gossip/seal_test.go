@@ -28,8 +28,6 @@ func TestVerifier(t *testing.T) {
 	seal := func(s *signer) []byte { return s.seal(name, []byte(object), now) }
 
 	expect("before any statement", []byte(object), 0)
-	v.trust("a", &Statement{})
-	expect("the servers do not sign", nil, 1)
 
 	old := seal(server)
 	now = now.Add(2 * eventLifetime)
@@ -47,7 +45,7 @@ func TestVerifier(t *testing.T) {
 	expect("overtaking", second, 1)
 	expect("overtaken", first, 1)
 	v.trust("b", &Statement{})
-	expect("unsigned, after a starting server's statement", []byte(object), 0)
+	expect("unsigned, after a statement without a key", []byte(object), 0)
 
 	now = now.Add(2 * eventLifetime)
 	if expect("later", nil, 0); len(v.held) > 0 {
@@ -55,7 +53,7 @@ func TestVerifier(t *testing.T) {
 	}
 	var e Event
 	if err := json.Unmarshal(first, &e); err != nil || e.Name != "deploy" {
-		t.Errorf("an earlier release reads %+v: %v", e, err)
+		t.Errorf("the sealed event decodes as %+v: %v", e, err)
 	}
 }
 

@@ -19,7 +19,8 @@ const (
 	ReconnectTag = "rc_tm"
 )
 
-// ProofTag marks a node that proves the gossip key on the server port.
+// ProofTag marks a node that proves the gossip key on the server port. The previous release admits callers without the key
+// for as long as a member lacks this tag. Remove it after the next release.
 const ProofTag = "key_proof"
 
 // advertisedTimeouts applies ReconnectTag.

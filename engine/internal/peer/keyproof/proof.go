@@ -4,8 +4,7 @@
 // Package keyproof lets nodes without certificates prove to each other that they have a gossip key.
 //
 // On the server port, the proof is bound to a TLS session (handshake.go). It shows that the other end has a key of the keyring,
-// and neither which node that is nor whether it is a server. Releases up to 0.5.0 cannot give it, so a Guard makes an
-// exception for as long as one of them is a member (exception.go), and records the end of that in File.
+// and neither which node that is nor whether it is a server.
 package keyproof
 
 import (

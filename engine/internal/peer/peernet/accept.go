@@ -25,7 +25,6 @@ func (m *Mux) accept(conn net.Conn) {
 	m.mu.conns[conn] = struct{}{}
 	m.mu.Unlock()
 
-	defer m.provers.Delete(slotOf(conn))
 	m.awaitServe()
 	slotOf(conn).ChargeReads()
 	var fn func(net.Conn, string)

@@ -25,16 +25,16 @@ func (m *Mux) clockReport(to string) []byte {
 }
 
 // compareClock reads the time in the response to a ping, and returns how far this server's clock is ahead of it.
-func (m *Mux) compareClock(response io.Reader, sent time.Time) (*time.Duration, error) {
+func (m *Mux) compareClock(response io.Reader, sent time.Time) (time.Duration, error) {
 	var b [8]byte
 	if _, err := io.ReadFull(response, b[:]); err != nil {
-		return nil, err
+		return 0, err
 	}
 	ahead := m.timeOfDay().Sub(time.UnixMilli(int64(binary.LittleEndian.Uint64(b[:]))))
 	if ahead > 0 { // the response may be as old as the request
 		ahead = max(0, ahead-time.Since(sent))
 	}
-	return &ahead, nil
+	return ahead, nil
 }
 
 // ClockProblem reports a clock that differs from those of most servers that respond, or returns nil.
@@ -45,7 +45,7 @@ func (m *Mux) ClockProblem() *api.Problem {
 	var differences []string
 	for to, p := range m.mu.paths {
 		last := p.pong.Load()
-		if !last.recent() || last.ahead == nil {
+		if !last.recent() {
 			continue
 		}
 		compared++

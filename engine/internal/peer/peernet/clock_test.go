@@ -5,8 +5,6 @@ package peernet
 
 import (
 	"bytes"
-	"io"
-	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -20,22 +18,9 @@ func TestDelayIsNoClockSkew(t *testing.T) {
 			sent, response := time.Now(), other.clockReport("a")
 			time.Sleep(delay)
 			got, err := (&Mux{timeOfDay: time.Now}).compareClock(bytes.NewReader(response[1:]), sent)
-			if err != nil || *got != want {
+			if err != nil || got != want {
 				t.Errorf("%v ahead: got %v, %v", skew, got, err)
 			}
-		}
-	})
-}
-
-func TestPingOfReleaseWithoutClock(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		near, far := net.Pipe()
-		p := &path{ctx: t.Context()}
-		go func() { _, _ = io.Copy(far, far) }()
-		go p.echo(near)
-		time.Sleep(time.Minute + time.Millisecond)
-		if last := p.pong.Load(); !last.recent() || last.ahead != nil || last.report != askReport {
-			t.Errorf("got %+v", last)
 		}
 	})
 }

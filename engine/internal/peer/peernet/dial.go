@@ -95,9 +95,7 @@ func (m *Mux) dialAs(ctx context.Context, clusterID string, connect connectFunc,
 func (m *Mux) introduce(conn net.Conn, clusterID string, to Peer, r Route, id lineage.ID) (net.Conn, error) {
 	p := preamble{kind: r.Kind, clusterID: clusterID, partition: r.Partition, from: m.node, to: to.ID, lineage: id, demandsProof: m.doubts(conn)}
 	node, began := NodeOf(to.ID), m.processes.now()
-	if _, knows := m.knowsLineages.Load(node); knows || !id.IsZero() {
-		p.process = m.ownProcess(r)
-	}
+	p.process = m.ownProcess(r)
 	b, err := p.encode()
 	if err != nil {
 		return nil, err
@@ -124,7 +122,7 @@ func (m *Mux) introduce(conn net.Conn, clusterID string, to Peer, r Route, id li
 		if _, err := io.ReadFull(rest, text); err != nil {
 			return nil, err
 		}
-		class, _ := rest.ReadByte() // earlier releases close the connection instead
+		class, _ := rest.ReadByte() // a refusal that was cut off counts as byExpectedNode
 		if refusal(class) == ofReplacedProcess && p.process != nil {
 			return nil, m.yield(node)
 		}
@@ -132,9 +130,6 @@ func (m *Mux) introduce(conn net.Conn, clusterID string, to Peer, r Route, id li
 			if detail, _ := rest.ReadByte(); detail == forLackOfKey { // otherwise the connection is closed
 				return nil, m.lackOfKey()
 			}
-		}
-		if p.process != nil {
-			m.knowsLineages.Delete(node) // it may have been downgraded
 		}
 		return nil, fmt.Errorf("%w: %s", refusal(class).err(), text)
 	default:

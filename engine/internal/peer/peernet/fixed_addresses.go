@@ -39,7 +39,6 @@ func (m *Mux) callBack(partition string, p process, after moment) error {
 	if address == "" || !m.processes.wouldReplace(partition, p) {
 		return nil
 	}
-	m.knowsLineages.Store(node, true) // it has stated a process
 	m.processes.challenge(partition, p.Server)
 	ctx, cancel := context.WithCancel(m.ctx) // a deadline would not limit the preamble
 	defer cancel()

@@ -15,14 +15,23 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/portlimit"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/keyproof"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 )
 
 // Without certificates, a node that has a gossip key starts every connection with the handshake of package keyproof, and the
-// preamble follows inside it. An older node refuses that handshake. If the keyproof.Guard permits it, the caller then connects
-// again and starts with the preamble, as older callers do. The same applies to two nodes with different keys, which older
-// releases let replicate.
+// preamble follows inside it. While a cluster gets its first key, the proof is optional: if the other node has no key, or another
+// one, the caller connects again and starts with the preamble.
+
+// A KeyProof states whether the gossip key protects a server port without certificates.
+type KeyProof int
+
+// The uses of the gossip key.
+const (
+	NoProof KeyProof = iota
+	// OptionalProof proves the key where both ends have it, and also connects with all other nodes.
+	OptionalProof
+	RequiredProof
+)
 
 // ErrKey is the ErrOtherNode of two nodes that cannot prove a common gossip key.
 var ErrKey = fmt.Errorf("%w: no common gossip key was proved", ErrOtherNode)
@@ -32,11 +41,11 @@ var (
 	errOtherKey = fmt.Errorf("%w, because the two nodes have different ones, or one has none. If both belong to one cluster, set encrypt on the "+
 		"excluded node to the primary key that holdfast keyring -list shows, and restart it. Otherwise correct retry_join", ErrKey)
 	errKeyRequired    = fmt.Errorf("%w, because this node has none. Set encrypt to the key of the cluster, or correct retry_join", ErrKey)
-	errUnprovenCaller = fmt.Errorf("%w, because the caller has none, or runs 0.5.0 or earlier. %s", ErrKey, proveRemedy)
-	errUnprovenPeer   = fmt.Errorf("%w, because the other node has none, or runs 0.5.0 or earlier. %s", ErrKey, proveRemedy)
+	errUnprovenCaller = fmt.Errorf("%w, because the caller has none, or its release is no longer supported. %s", ErrKey, proveRemedy)
+	errUnprovenPeer   = fmt.Errorf("%w, because the other node has none, or its release is no longer supported. %s", ErrKey, proveRemedy)
 )
 
-const proveRemedy = "Set the cluster's encrypt on that node, and upgrade it. To admit it as it is, set encrypt_verify_incoming = false on all others"
+const proveRemedy = "Set the cluster's encrypt on that node, or upgrade it. To admit nodes without the key, set encrypt_verify_incoming = false on all others"
 
 // firstRead is the size of the first read from a caller. The layer below needs to see the whole header of a TLS record.
 const firstRead = 512
@@ -60,7 +69,7 @@ func (c *peekedConn) NetConn() net.Conn { return c.Conn }
 
 // checkKey returns the connection to use if a caller proves the key, or need not. It does not close raw.
 func (m *Mux) checkKey(raw net.Conn) (net.Conn, error) {
-	if m.guard == nil {
+	if m.proof == NoProof {
 		return raw, nil
 	}
 	if err := raw.SetDeadline(time.Now().Add(HandshakeTimeout)); err != nil {
@@ -76,10 +85,8 @@ func (m *Mux) checkKey(raw net.Conn) (net.Conn, error) {
 	switch {
 	case keyproof.StartsHandshake(first[0]):
 		return m.acceptProof(conn)
-	case m.guard.Optional:
+	case m.proof == OptionalProof:
 		return conn, nil
-	case m.guard.Excepts():
-		return m.except(conn)
 	}
 	if _, err := readPreamble(conn); err != nil { // unread bytes would reset the connection before the caller has the refusal
 		return nil, err
@@ -113,19 +120,10 @@ func (m *Mux) admitProver(hello *tls.ClientHelloInfo) error {
 	return nil
 }
 
-// except returns a connection without a proof that is closed when the exception ends.
-func (m *Mux) except(conn net.Conn) (net.Conn, error) {
-	tracked, ok := m.unproven.Add(conn)
-	if !ok {
-		return nil, net.ErrClosed
-	}
-	return tracked, nil
-}
-
 // connectWithKey is connect, followed by the proofs of the key if the node demands them.
 func (m *Mux) connectWithKey(ctx context.Context, connect connectFunc, address string, kind Kind) (net.Conn, error) {
 	raw, err := connect(ctx, address)
-	if err != nil || m.guard == nil {
+	if err != nil || m.proof == NoProof {
 		return raw, err
 	}
 	conn, err := m.prove(ctx, raw, kind)
@@ -134,15 +132,12 @@ func (m *Mux) connectWithKey(ctx context.Context, connect connectFunc, address s
 	}
 	_ = raw.Close() // the handshake's error is returned
 	declined := declinesProof(err) && ctx.Err() == nil
-	if declined && m.guard.MayExcept() && m.challengeOlder(ctx, connect, address) == nil {
-		m.guard.FoundOlder()
-	}
 	otherKey := errors.Is(err, keyproof.ErrOtherKey)
-	if (declined || otherKey) && (m.guard.Optional || m.guard.Excepts()) {
+	if (declined || otherKey) && m.proof == OptionalProof {
 		if otherKey {
 			m.logOtherKey(address)
 		}
-		return m.connectUnproven(ctx, connect, address)
+		return connect(ctx, address)
 	}
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	switch {
@@ -183,66 +178,17 @@ func within(ctx context.Context, conn net.Conn, exchange func() error) error {
 	return err
 }
 
-// declinesProof reports whether an error of prove may be the response of an older node. That is a refusal, or after ServeOnly
-// nothing, and either may be lost to the reset that unread bytes cause.
+// declinesProof reports whether an error of prove may be the response of a node without a key. That is a refusal, or after
+// ServeOnly nothing, and either may be lost to the reset that unread bytes cause.
 func declinesProof(err error) bool {
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	_, broken := errors.AsType[*net.OpError](err)
 	return notTLS || errors.Is(err, io.EOF) || broken && !isTimeout(err) && !enrollproto.IsBusy(err)
 }
 
-func (m *Mux) connectUnproven(ctx context.Context, connect connectFunc, address string) (net.Conn, error) {
-	conn, err := connect(ctx, address)
-	if err != nil || m.guard.Optional {
-		return conn, err
-	}
-	return m.except(conn)
-}
-
-// challengeOlder returns nil if a node that takes no proofs at an address has the key. That needs the ID of its cluster, which a
-// server tells anyone who asks.
-func (m *Mux) challengeOlder(ctx context.Context, connect connectFunc, address string) error {
-	keys, err := m.keys()
-	if err != nil {
-		return err
-	}
-	var announced struct {
-		ClusterID string `json:"cluster_id"`
-	}
-	announced.ClusterID = m.ClusterID()
-	ask := func(kind Kind, exchange func(net.Conn) error) error {
-		conn, err := connect(ctx, address)
-		if err != nil {
-			return err
-		}
-		defer func() { _ = conn.Close() }() // the response was read
-		return within(ctx, conn, func() error {
-			if _, err := m.introduce(conn, announced.ClusterID, Peer{Addr: address}, Route{Kind: kind}, lineage.ID{}); err != nil {
-				return err
-			}
-			return exchange(conn)
-		})
-	}
-	challenge := func(conn net.Conn) error { return m.guard.Challenge(conn, keys[0]) }
-	if announced.ClusterID != "" && ask(KindGossip, challenge) == nil {
-		return nil
-	}
-	announced.ClusterID = "" // the node's own may be only a guess
-	err = ask(KindDiscovery, func(conn net.Conn) error {
-		if err := WriteMessage(conn, struct{}{}); err != nil {
-			return err
-		}
-		return ReadMessage(conn, &announced)
-	})
-	if err != nil {
-		return err
-	}
-	return ask(KindGossip, challenge)
-}
-
 // lackOfKey explains why another node has refused a connection without a proof.
 func (m *Mux) lackOfKey() error {
-	if m.guard != nil { // the proof was tried first
+	if m.proof != NoProof { // the proof was tried first
 		return errOtherKey
 	}
 	return errKeyRequired

@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/keyproof"
 )
@@ -20,23 +19,14 @@ import (
 //	caller    sets demandsProof in the preamble's kind, if it has such doubts
 //	acceptor  the response 3 with a length of 0, if either end has
 //	both      the proofs of package keyproof
-//
-// Releases up to 0.5.0 neither have nor accept such a certificate, so they need no exception.
 const (
 	demandsProof = 0x80
 	proofFollows = 3
 )
 
-// proverHint is offered as an application protocol by every caller that understands proofFollows. It is never negotiated.
+// proverHint is offered as an application protocol, and never negotiated. With KeyBacksRoles, the previous release demands the key
+// only of callers that offer it. Remove it after the next release.
 const proverHint = "holdfast-proves-key"
-
-// noteProver records a caller that has to prove the key whatever its certificate is. That keeps out a node of another cluster with
-// the same CA, but no attacker, who could pose as an older release.
-func (m *Mux) noteProver(hello *tls.ClientHelloInfo) {
-	if m.keyBacksRoles && slices.Contains(hello.SupportedProtos, proverHint) {
-		m.provers.Store(hello.Conn, true)
-	}
-}
 
 // Lenient is a Security that may accept certificates which are not meant for nodes, or nodes without one of the CA.
 type Lenient interface {
@@ -53,8 +43,7 @@ func (m *Mux) doubts(conn net.Conn) bool {
 
 // verifyDoubted is the acceptor's part.
 func (m *Mux) verifyDoubted(conn net.Conn, p *preamble) error {
-	_, prover := m.provers.Load(slotOf(conn))
-	if !prover && !p.demandsProof && !m.doubts(conn) {
+	if !m.keyBacksRoles && !p.demandsProof && !m.doubts(conn) {
 		return nil
 	}
 	if _, err := conn.Write([]byte{proofFollows, 0, 0}); err != nil {

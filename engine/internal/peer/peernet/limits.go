@@ -53,7 +53,8 @@ func addressesOf(servers []contract.Server) map[budget.Client]bool {
 }
 
 // The handshakes of servers take no turns, so that a reconnecting fleet cannot delay an election. Nor do those of a client node
-// of 0.3.0 while it is busy: it needs a connection for each request that it relays, so one of its clients could delay all others.
+// that is busy while it has no streams: it needs a connection for each request that it relays, so one of its clients could delay
+// all others.
 const (
 	// trustedFor is how long an address stays exempt after such a handshake.
 	trustedFor = time.Minute

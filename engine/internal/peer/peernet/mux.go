@@ -30,7 +30,7 @@ const (
 )
 
 var (
-	// ErrRejected means that the peer refused the handshake. Releases before 0.4.0 also respond so in place of ErrOtherNode.
+	// ErrRejected means that the peer refused the handshake.
 	ErrRejected = errors.New("the peer refused the connection")
 	// ErrOtherNode means that the address belongs to another node, or to one of another cluster. Unlike ErrRejected, it is no
 	// evidence about the expected node.
@@ -46,9 +46,9 @@ var (
 type Mux struct {
 	listeners []net.Listener
 	network   Network
-	security  Security        // nil without TLS
-	revoker   Revoker         // may be nil
-	guard     *keyproof.Guard // nil unless the gossip key protects the port
+	security  Security // nil without TLS
+	revoker   Revoker  // may be nil
+	proof     KeyProof
 	node      string
 	log       hclog.Logger
 
@@ -56,7 +56,6 @@ type Mux struct {
 	processes          processes   // of the other servers; its lock precedes mu
 	fixedAddresses     atomic.Bool // see FixAddresses
 	unlistedHellos     atomic.Bool
-	knowsLineages      sync.Map // has the names of nodes
 	onCopy             func(error)
 	timeOfDay          func() time.Time
 
@@ -65,16 +64,14 @@ type Mux struct {
 
 	keys                       func() ([][]byte, error) // may be nil
 	keyBacksTLS, keyBacksRoles bool
-	provers                    sync.Map // has the slots of the handshakes that noteProver has selected
 	acceptor                   *keyproof.Acceptor
-	unproven                   ConnSet // the connections under the exception for older nodes
 
 	handshakes, gossip *portlimit.Pool
 	gate               *cpugate.Gate
 	ledger             *budget.Ledger
 	wg                 sync.WaitGroup
 
-	// Enrollments count separately, because a node of an earlier release checks its certificate after every refusal.
+	// Enrollments count separately, so that a crowd of nodes that enroll does not keep out those that have a certificate.
 	connecting, enrolling *tlsgate.Crowd
 
 	ctx    context.Context // of paths and tunnels
@@ -125,10 +122,10 @@ type Options struct {
 	Logger    hclog.Logger
 	// Keys returns the gossip keys, with the primary one first. It is nil if the node has none.
 	Keys func() ([][]byte, error)
-	// Guard, if set, makes both ends of every connection prove one of the Keys. It excludes Security.
-	Guard *keyproof.Guard
+	// Proof states whether both ends of every connection prove one of the Keys. It is NoProof with Security.
+	Proof KeyProof
 	// KeyBacksTLS demands that proof of the nodes whose certificates name no role. See Lenient. KeyBacksRoles also demands it
-	// of all other callers that can give it.
+	// of all other callers, which keeps out the nodes of another cluster with the same CA.
 	KeyBacksTLS, KeyBacksRoles bool
 	// Ledger is charged for handshakes and for the gossip of client nodes. It may be nil.
 	Ledger *budget.Ledger
@@ -150,7 +147,7 @@ func NewMux(o Options) *Mux {
 		network: o.Network, node: o.Node, security: o.Security, revoker: o.Revoker, log: o.Logger.Named("server"),
 		handshakes: newHandshakePool(&o), gossip: newGossipPool(&o), gate: o.Gate, ledger: o.Ledger,
 		address: o.Address, processID: rand.Text(), onCopy: o.OnCopy, timeOfDay: o.TimeOfDay, keys: o.Keys,
-		keyBacksTLS: o.KeyBacksTLS, keyBacksRoles: o.KeyBacksRoles,
+		proof: o.Proof, keyBacksTLS: o.KeyBacksTLS, keyBacksRoles: o.KeyBacksRoles,
 		connecting: tlsgate.NewCrowd(), enrolling: tlsgate.NewCrowd(),
 	}
 	if m.timeOfDay == nil {
@@ -158,9 +155,8 @@ func NewMux(o Options) *Mux {
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.servesAPI, m.markServesAPI = context.WithCancel(m.ctx)
-	if o.Guard != nil {
-		m.guard, m.acceptor = o.Guard, keyproof.NewAcceptor(m.admitProver)
-		context.AfterFunc(o.Guard.Enforced(), m.unproven.abort)
+	if o.Proof != NoProof {
+		m.acceptor = keyproof.NewAcceptor(m.admitProver)
 	}
 	m.mu.clusterID = o.ClusterID
 	m.SetServers(o.Servers)

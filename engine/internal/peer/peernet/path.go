@@ -52,8 +52,8 @@ type path struct {
 	reads     atomic.Uint64             // grows while data arrives on connections that were dialed
 	pinged    atomic.Pointer[time.Time] // when the server last pinged this one; nil before that
 
-	pong        atomic.Pointer[pong] // written by ping; nil without a connection
-	unsupported atomic.Bool          // the server rejected the last ping connection
+	pong     atomic.Pointer[pong] // written by ping; nil without a connection
+	rejected atomic.Bool          // the server rejected the last ping connection
 
 	// The rest belongs to watch.
 	retired     *link         // a direct link that accepts no new connections, and whose established ones work
@@ -66,12 +66,12 @@ type path struct {
 	directSince time.Time // of the current series of successful probes of a bypassed link
 }
 
-// Reaches reports whether a server in the list responds to pings at its address, or is of a release that rejects them.
+// Reaches reports whether a server in the list responds to pings at its address, or rejects them there.
 func (m *Mux) Reaches(node, address string) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	p := m.mu.paths[Peer{node, address}]
-	return p != nil && (p.pong.Load().recent() || p.unsupported.Load())
+	return p != nil && (p.pong.Load().recent() || p.rejected.Load())
 }
 
 // WatchPaths makes a server take part in pings and tunnels, until Close. It is called before Serve.
@@ -144,7 +144,7 @@ func (p *path) watch() {
 	for retry.Sleep(p.ctx, alignedtick.Until(pathCheckInterval)) {
 		l, d, silent := p.link.Load(), p.diagnosis.Load(), p.silent()
 		switch since := time.Since(p.checked); {
-		case l.direct() && p.unsupported.Load():
+		case l.direct() && p.rejected.Load():
 			p.heard = time.Now()
 			p.diagnosis.Store(new(diagnosis))
 		case !d.bypassed && d.fault != NoFault:

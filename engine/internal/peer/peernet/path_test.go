@@ -84,8 +84,8 @@ func (c delayedConn) Write(b []byte) (int, error) {
 
 var echoRoute = Route{KindForward, "default"}
 
-// newMesh starts a, b and c, which list each other, and x. The released ones support neither pings nor tunnels.
-func newMesh(t *testing.T, released ...string) *mesh {
+// newMesh starts a, b and c, which list each other, and x. The rejecting ones support neither pings nor tunnels.
+func newMesh(t *testing.T, rejecting ...string) *mesh {
 	t.Helper()
 	n := &mesh{t: t, muxes: map[string]*Mux{}, listeners: map[string]*Listener{}, blocked: map[[2]string]bool{}, open: map[[2]string][]net.Conn{}}
 	names, servers := []string{"a", "b", "c", "x"}, []contract.Server{{Name: "a", Address: "a"}, {Name: "b", Address: "b"}, {Name: "c", Address: "c"}}
@@ -104,7 +104,7 @@ func newMesh(t *testing.T, released ...string) *mesh {
 			n.callers = append(n.callers, from)
 			go func() { _, _ = io.Copy(conn, conn) }()
 		})
-		if name != "x" && !slices.Contains(released, name) {
+		if name != "x" && !slices.Contains(rejecting, name) {
 			m.WatchPaths()
 		}
 		m.Serve()
@@ -177,18 +177,18 @@ func TestPathMovesToTunnelAndBack(t *testing.T) {
 
 func TestPathStaysDirect(t *testing.T) {
 	for name, tc := range map[string]struct {
-		released []string
-		fault    func(*mesh)
+		rejecting []string
+		fault     func(*mesh)
 	}{
-		"the far end is a released version":           {[]string{"a"}, func(n *mesh) { n.block("a", "b", true, true) }},
-		"the server in between is a released version": {[]string{"c"}, func(n *mesh) { n.block("a", "b", true, true) }},
-		"the server is isolated":                      {nil, func(n *mesh) { n.block("a", "b", true, true); n.block("a", "c", true, true) }},
+		"the far end rejects pings":           {[]string{"a"}, func(n *mesh) { n.block("a", "b", true, true) }},
+		"the server in between rejects pings": {[]string{"c"}, func(n *mesh) { n.block("a", "b", true, true) }},
+		"the server is isolated":              {nil, func(n *mesh) { n.block("a", "b", true, true); n.block("a", "c", true, true) }},
 	} {
 		t.Run(name, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
-				n := newMesh(t, tc.released...)
+				n := newMesh(t, tc.rejecting...)
 				tc.fault(n)
-				time.Sleep(3 * unsupportedFor)
+				time.Sleep(3 * rejectedFor)
 				if got := n.muxes["b"].Problems(); len(got) != 0 {
 					t.Errorf("problems: %v", got[0])
 				}
@@ -278,18 +278,6 @@ func TestEvidence(t *testing.T) {
 			t.Errorf("%+v: fault %d, want %d", e, got, want)
 		}
 	}
-}
-
-// Version 0.2.0 echoes every byte of a ping connection.
-func TestPathToServerThatOnlyEchoes(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		n := newMesh(t, "a")
-		n.muxes["a"].Handle(Route{Kind: KindPing}, "a", func(conn net.Conn, _ string) { go func() { _, _ = io.Copy(conn, conn) }() })
-		time.Sleep(3 * unsupportedFor)
-		if link, problems := n.muxes["b"].Endpoint("default").Link("a"), n.muxes["b"].Problems(); link != (Link{}) || len(problems) > 0 {
-			t.Errorf("link %+v, problems %v", link, problems)
-		}
-	})
 }
 
 func TestTunnelTargets(t *testing.T) {

@@ -6,6 +6,7 @@ package peernet
 import (
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"time"
@@ -17,16 +18,11 @@ import (
 // On a connection of KindPing the caller sends one byte at a time:
 //
 //	request     response
-//	askReport   one byte: a report
 //	askLarge    largeFollows and largeBytes of padding. The caller then sends as much padding, and receives one byte
 //	askSized+n  the same with n KiB of padding, for n from 1 to 8
 //	askClock    a report, and the time of day in Unix milliseconds: 8 bytes, little-endian
 //	any other   the same byte
-//
-// Version 0.2.0 echoes every byte, from which the caller learns that it supports no request. 0.3.0 echoes askSized,
-// and 0.4.0 echoes askClock.
 const (
-	askReport    = 1
 	askLarge     = 2
 	largeFollows = 3
 	askClock     = 4
@@ -39,7 +35,7 @@ const (
 type report byte
 
 const (
-	reportValid     report = 0x80 // distinguishes a report from an echo
+	reportValid     report = 0x80 // always set
 	reportNoPath    report = 0x01 // it has no working path to the caller
 	reportConnected report = 0x02 // it has working paths to a majority of the voters
 )
@@ -50,8 +46,8 @@ const (
 	pingInterval = 500 * time.Millisecond
 	// pingTimeout is how long a ping connection may be silent before it is replaced.
 	pingTimeout = 10 * time.Second
-	// unsupportedFor is how long a server that rejects pings is left alone. It may be upgraded meanwhile.
-	unsupportedFor = 10 * time.Second
+	// rejectedFor is how long a server that rejects pings is left alone. With TLS, it does so while this one is not in its list.
+	rejectedFor = 10 * time.Second
 )
 
 // servePing responds to pings until the connection closes.
@@ -63,8 +59,6 @@ func (m *Mux) servePing(conn net.Conn, from string) {
 			return
 		}
 		switch size := paddingOf(b[0]); {
-		case b[0] == askReport:
-			b[0] = byte(m.reportTo(from))
 		case b[0] == askClock:
 			if _, err := conn.Write(m.clockReport(from)); err != nil {
 				return
@@ -118,21 +112,20 @@ func askToFill(segment int) byte {
 	return byte(askSized + kib)
 }
 
-// exchangeLarge passes a large packet in each direction, if the server supports that. request is from askToFill.
+// exchangeLarge passes a large packet in each direction. request is from askToFill.
 func exchangeLarge(conn net.Conn, request byte) error {
-	switch first, err := exchange(conn, []byte{request}); {
-	case err != nil:
+	first, err := exchange(conn, []byte{request})
+	if err != nil {
 		return err
-	case first != largeFollows && request != askLarge:
-		return exchangeLarge(conn, askLarge)
-	case first != largeFollows:
-		return nil
+	}
+	if first != largeFollows {
+		return fmt.Errorf("%w: it responded to a ping with %x", errHandshake, first)
 	}
 	padding := make([]byte, paddingOf(request))
 	if _, err := io.ReadFull(conn, padding); err != nil {
 		return err
 	}
-	_, err := exchange(conn, padding)
+	_, err = exchange(conn, padding)
 	return err
 }
 
@@ -140,9 +133,9 @@ func exchangeLarge(conn net.Conn, request byte) error {
 func (p *path) ping() {
 	for pause := time.Duration(0); retry.Sleep(p.ctx, pause); {
 		conn, err := p.mux.dial(p.ctx, p.link.Load().connect, p.to, Route{Kind: KindPing})
-		p.unsupported.Store(errors.Is(err, ErrRejected))
-		if pause = pingInterval; p.unsupported.Load() {
-			pause = unsupportedFor
+		p.rejected.Store(errors.Is(err, ErrRejected))
+		if pause = pingInterval; p.rejected.Load() {
+			pause = rejectedFor
 		}
 		if err == nil {
 			p.echo(conn)
@@ -155,8 +148,8 @@ type pong struct {
 	at     time.Time
 	trip   time.Duration
 	report report
-	// ahead is the least by which this server's clock is ahead of the other's, or behind if negative. It is nil if unknown.
-	ahead *time.Duration
+	// ahead is the least by which this server's clock is ahead of the other's, or behind if negative.
+	ahead time.Duration
 }
 
 // recent reports whether the server still responds to pings.
@@ -166,18 +159,13 @@ func (p *pong) recent() bool { return p != nil && time.Since(p.at) < suspectAfte
 func (p *path) echo(conn net.Conn) {
 	defer func() { _ = conn.Close() }() // it has failed
 	defer p.pong.Store(nil)
-	request := byte(askClock)
 	for pause := time.Duration(0); retry.Sleep(p.ctx, pause) && conn.SetDeadline(time.Now().Add(pingTimeout)) == nil; pause = alignedtick.Until(pingInterval) {
 		sent := time.Now()
-		b, err := exchange(conn, []byte{request})
-		if err == nil && b == askClock { // an earlier release
-			request, sent = askReport, time.Now()
-			b, err = exchange(conn, []byte{request})
+		b, err := exchange(conn, []byte{askClock})
+		if err != nil {
+			return
 		}
-		var ahead *time.Duration
-		if err == nil && request == askClock {
-			ahead, err = p.mux.compareClock(conn, sent)
-		}
+		ahead, err := p.mux.compareClock(conn, sent)
 		if err != nil {
 			return
 		}

@@ -17,7 +17,7 @@ import (
 //	caller    one byte: callerAccepts or callerRefuses
 //
 // That byte shows the acceptor that the caller is alive, which a preamble that has waited in a queue does not. The caller sends
-// its request right after it, so no round trip is added. Releases before 0.5.0 ignore the process, and respond with 0.
+// its request right after it, so no round trip is added.
 const (
 	processFollows = 2
 
@@ -40,18 +40,6 @@ func (m *Mux) ownProcess(r Route) *process {
 		return nil
 	}
 	return &process{Server: h.id, ID: m.processID, Address: m.address}
-}
-
-// SetKnowsLineages records whether a node reads preambles of version 2. In a cluster without a lineage, this server states its
-// process only to such nodes.
-func (e *Endpoint) SetKnowsLineages(node string, knows bool) {
-	e.mux.mu.Lock()
-	defer e.mux.mu.Unlock()
-	if knows && e.mux.mu.nodes[node] {
-		e.mux.knowsLineages.Store(node, true)
-	} else {
-		e.mux.knowsLineages.Delete(node)
-	}
 }
 
 // screenCaller returns why the process in a preamble is refused, or nil.

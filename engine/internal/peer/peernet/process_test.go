@@ -73,7 +73,6 @@ func TestTwoLiveProcesses(t *testing.T) {
 					t.Fatal(err)
 				}
 				m.Handle(route, node, func(net.Conn, string) {})
-				m.Endpoint("default").SetKnowsLineages(peer, true)
 				m.Serve()
 				t.Cleanup(m.Close)
 				return m
@@ -130,7 +129,6 @@ func TestCopyWithFixedAddresses(t *testing.T) {
 					t.Error("the copy serves a connection")
 				}
 			})
-			m.Endpoint("default").SetKnowsLineages(peer, true)
 			m.Serve()
 			t.Cleanup(m.Close)
 			return m

@@ -26,7 +26,7 @@ func (m *Mux) AddListener(ln net.Listener) { m.listeners = append(m.listeners, m
 
 // wrap adds the limits of the server port and TLS to a listener.
 func (m *Mux) wrap(ln net.Listener) net.Listener {
-	if m.security != nil || m.guard != nil {
+	if m.security != nil || m.proof != NoProof {
 		ln = tlsgate.Listen(ln, tlsgate.Options{Gate: m.gate, Ledger: m.ledger, Timeout: HandshakeTimeout, Exempt: m.skipsQueue})
 	}
 	if m.security == nil {
@@ -79,7 +79,7 @@ func (m *Mux) awaitServe() {
 }
 
 // ServeOnly is Serve for a node that is not running. It closes connections of other kinds without a response, because a
-// caller takes a rejection for a running server of an older version.
+// caller takes a rejection for a sign that the server is running.
 func (m *Mux) ServeOnly(kind Kind) {
 	m.only = kind
 	m.Serve()

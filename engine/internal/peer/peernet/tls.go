@@ -173,7 +173,6 @@ func (m *Mux) SetEnrollment(e Enrollment) { m.enrollment.Store(&e) }
 func (m *Mux) listenerTLS() *tls.Config {
 	nodes := m.security.Server()
 	return &tls.Config{MinVersion: tls.VersionTLS13, GetConfigForClient: func(hello *tls.ClientHelloInfo) (*tls.Config, error) {
-		m.noteProver(hello)
 		switch {
 		case m.enrollment.Load() != nil && slices.Contains(hello.SupportedProtos, enrollproto.ALPN):
 			if !m.admits(m.enrolling, hello) {

@@ -127,7 +127,9 @@ func (c *Client) start() error {
 	if err := c.cfg.Restrictions.ACL.LoadTokens(c.cfg.Dir); err != nil {
 		return err
 	}
-	c.front.BeginKeyProof(nil)
+	if err := c.front.PrepareKey(); err != nil {
+		return err
+	}
 	if err := c.front.ListenPeers(); err != nil {
 		return err
 	}

@@ -46,7 +46,7 @@ func (c *Client) joinGossip(seed string, configured bool) {
 		}
 	}
 	if c.ctx.Err() == nil {
-		c.front.StartGossip(frontend.RoleClient, c.services, c.cfg.Dir, func() []contract.Server { return c.gossipSeeds(configured) }, nil)
+		c.front.StartGossip(frontend.RoleClient, c.services, c.cfg.Dir, func() []contract.Server { return c.gossipSeeds(configured) })
 	}
 }
 

@@ -34,7 +34,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/usage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/keyproof"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/wan"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/balancer"
@@ -119,7 +118,7 @@ type Frontend struct {
 	// explainer is nil until StartDNS, which may follow the first request.
 	explainer atomic.Pointer[dnsserver.Explainer]
 
-	guard      *keyproof.Guard // nil unless the server port has a gossip key in place of TLS
+	proof      peernet.KeyProof
 	storedKeys storedKeys
 
 	unopened unopened

@@ -76,8 +76,8 @@ const (
 )
 
 // StartGossip joins the gossip pool, if that is configured. The pool remembers its members in dir, if it is not empty.
-// servers returns further addresses to contact, and signs is as in gossip.Trust. It may be called concurrently with Drain.
-func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string, servers func() []contract.Server, signs func() bool) {
+// servers returns further addresses to contact. It may be called concurrently with Drain.
+func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string, servers func() []contract.Server) {
 	o, g := &f.opts, f.opts.Gossip
 	if g == nil {
 		return
@@ -93,7 +93,7 @@ func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string
 	if g.KeyID != "" {
 		tags[gossip.KeyTag] = g.KeyID
 	}
-	if f.guard != nil {
+	if f.proof != peernet.NoProof {
 		tags[gossip.ProofTag] = "1"
 	}
 	route := peernet.Route{Kind: peernet.KindGossip}
@@ -109,10 +109,9 @@ func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string
 				}
 			}
 		},
-		Node: o.Node, Address: o.AdvertiseAddress, Tags: tags, Trust: f.trust(role, signs), Key: g.Key, Dir: dir, Rejoin: g.RejoinAfterLeave,
+		Node: o.Node, Address: o.AdvertiseAddress, Tags: tags, Trust: f.trust(role), Key: g.Key, Dir: dir, Rejoin: g.RejoinAfterLeave,
 		JoinEvery: g.JoinEvery, ReconnectTimeout: g.ReconnectTimeout, Probe: g.Probe, Logger: f.log.Named("gossip"),
 		Socket: f.listenDatagrams(), Recheck: f.mux.Recheck, AcceptUnencrypted: g.AcceptUnencrypted, SendUnencrypted: g.SendUnencrypted,
-		Forget: f.forget,
 		Dial: func(ctx context.Context, name, address string) (net.Conn, error) {
 			return f.mux.Dial(ctx, peernet.Peer{ID: name, Addr: address}, route)
 		},
@@ -128,12 +127,9 @@ func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string
 			return all
 		},
 	})
-	f.serveStatements(pool) // first, or the node would appear to be of an earlier release
+	f.serveStatements(pool)
 	f.mux.Handle(route, o.Node, pool.Take)
 	f.gossip.Store(pool)
-	if f.guard != nil {
-		f.reviewException(pool, servers)
-	}
 	if f.Draining().Err() != nil { // Drain may have missed it
 		pool.Close()
 	}

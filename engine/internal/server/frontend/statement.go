@@ -14,15 +14,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
 
-// statementRoute is where a node sends its gossip.Statement, as one message. Earlier releases refuse the route.
+// statementRoute is where a node sends its gossip.Statement, as one message.
 var statementRoute = peernet.Route{Kind: peernet.KindGossip, Partition: "statement"}
 
 // trust returns how the node confirms gossip, or nil without TLS, because nothing could be authenticated.
-func (f *Frontend) trust(role Role, signs func() bool) *gossip.Trust {
+func (f *Frontend) trust(role Role) *gossip.Trust {
 	if f.opts.Security == nil {
 		return nil
 	}
-	return &gossip.Trust{Ask: f.askStatement, ServersOnly: role != RoleServer, Signs: signs, Revoked: func(name, keyID string) bool {
+	return &gossip.Trust{Ask: f.askStatement, ServersOnly: role != RoleServer, Revoked: func(name, keyID string) bool {
 		return f.Revoked().Match(name, keyID) != ""
 	}}
 }
@@ -41,12 +41,7 @@ func (f *Frontend) serveStatements(pool *gossip.Pool) {
 
 // askStatement implements gossip.Trust.Ask.
 func (f *Frontend) askStatement(ctx context.Context, name, address string) (s gossip.Statement, err error) {
-	to := peernet.Peer{ID: name, Addr: address}
-	conn, err := f.mux.Dial(ctx, to, statementRoute)
-	earlier := errors.Is(err, peernet.ErrRejected)
-	if earlier {
-		conn, err = f.mux.Dial(ctx, to, peernet.Route{Kind: peernet.KindGossip})
-	}
+	conn, err := f.mux.Dial(ctx, peernet.Peer{ID: name, Addr: address}, statementRoute)
 	switch {
 	case errors.Is(err, peernet.ErrRevoked):
 		return s, fmt.Errorf("%w: %w", gossip.ErrRevoked, err)
@@ -57,9 +52,7 @@ func (f *Frontend) askStatement(ctx context.Context, name, address string) (s go
 	}
 	defer func() { _ = conn.Close() }() // it was only read
 	defer context.AfterFunc(ctx, func() { _ = conn.Close() })()
-	if !earlier {
-		err = peernet.ReadMessage(conn, &s)
-	}
+	err = peernet.ReadMessage(conn, &s)
 	c, _ := peernet.CredentialOf(conn)
 	s.KeyID, s.Server = c.KeyID, c.Server
 	s.Holds = f.mux.Recheck(conn, name)
