@@ -125,8 +125,7 @@ soak: ## age a cluster through ten times its internal bounds; memory, goroutines
 
 .PHONY: compat
 compat: build terraform ## check that released interfaces and data formats are still supported (test/released/README.md)
-	@cd tools/compat && GOROOT=$$($(GO) env GOROOT) $(GO) test ./... && for r in $(RELEASES); do $(GO) run . -dir ../.. ../../test/released/$$r/api.txt; done
-	@cd tools/compat && $(GO) run . -dir ../.. -public ../../test/released/public.txt ../../test/released/$(lastword $(RELEASES))/api.txt
+	@GO="$(GO)" scripts/apidiff.sh
 	@$(GO) test -vet=off -c -o $(BIN)/released.test ./test/released
 	cd test/released && printf '%s\n' $(RELEASES) | HOLDFAST_TEST_COMPAT=1 TF_ACC_TERRAFORM_PATH=$(TERRAFORM) xargs -P0 -n1 $(BIN)/released.test -test.timeout 10m -latest $(lastword $(RELEASES)) -release
 

@@ -186,7 +186,7 @@ func sameResponses(t *testing.T, file, comment string, client *http.Client, base
 	}
 }
 
-// afterElection matches the fields of a status that may appear only some time after the first election. api.txt has their names.
+// afterElection matches the fields of a status that may appear only some time after the first election.
 var afterElection = regexp.MustCompile(`^field \S*\.(kv_history\.|history[[ ])`)
 
 // isNondeterministic reports whether line describes a field whose presence depends on the machine or on timing.

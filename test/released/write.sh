@@ -30,8 +30,6 @@ cd "$work/source"
     cat "$dir"/*.tf >"$out/examples/${name//\//-}"
   fi
 done
-(cd "$top/tools/compat" && go run . -write -dir "$work/source") > "$work/api.txt"
-mv "$work/api.txt" "$out/api.txt"
 
 # With -update, the compatibility tests write the recordings. Run them in the release's tree, with its binary.
 main=$([ -d cmd/holdfast ] && echo ./cmd/holdfast || echo ./hostagent)
