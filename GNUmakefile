@@ -1,11 +1,11 @@
-# `make help` lists the common targets (marked ###), and `make help-all` the others (##). Tests, benchmarks and releases
-# are in make/. scripts/deps.sh installs the programs that a target needs and Go cannot build.
+# `make help` lists the targets. Those for tests, benchmarks and releases are in make/. scripts/deps.sh installs the
+# programs that a target needs and Go cannot build.
 
 SHELL := /bin/bash
 .SHELLFLAGS := -eu -o pipefail -c
 .DEFAULT_GOAL := help
 
-GO      ?= go
+export GO ?= go
 BIN     := $(CURDIR)/bin
 VERSION ?= $(shell sed -n 's/^const development = "\(.*\)"/\1/p' internal/shared/build/version.go)
 LDFLAGS := -s -w -X main.version=$(VERSION) -X github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build.stamp=holdfast-version:$(VERSION);
@@ -17,11 +17,16 @@ export GOFLAGS := $(filter-out -trimpath,$(shell $(GO) env GOFLAGS)) -trimpath
 
 # $TERRAFORM, or one on PATH, or OpenTofu built from tools/go.mod.
 TERRAFORM ?= $(firstword $(shell command -v terraform) $(shell command -v tofu) $(BIN)/tofu)
+TOFU      := $(filter $(BIN)/tofu,$(TERRAFORM))
 # Terraform uses the provider that was just built, for either registry host.
 export TF_CLI_CONFIG_FILE := $(BIN)/dev.tfrc
 export TF_IN_AUTOMATION := 1
 export CHECKPOINT_DISABLE := 1
 export HOLDFAST_BINARY := $(BIN)/holdfast
+export TF_ACC_TERRAFORM_PATH := $(TERRAFORM)
+
+# This command prints the path of a tool, and installs it first if necessary.
+TOOL := scripts/tool.sh $(BIN)/tools
 
 # Use colours only on a terminal.
 NOCOLOR := $(if $(MAKE_TERMOUT),,-no-color)
@@ -35,59 +40,25 @@ TFVARS := $(if $(BACKEND),-var backend=$(BACKEND)) \
 # The directory of the cluster of examples/local.
 PLACE := $(if $(filter /%,$(DIRECTORY)),$(DIRECTORY),$(EXAMPLE)/$(or $(DIRECTORY),.holdfast))
 
-LIST = sed -E 's/:[^\#]*\#+ /\t/' | awk -F'\t' '{printf "  make %-16s %s\n", $$1, $$2}'
-
-.PHONY: help help-all
+.PHONY: help
 help:
-	@grep -hE '^[a-z][a-z-]*:.* ### ' $(MAKEFILE_LIST) | $(LIST)
-	@echo "make help-all lists the other targets."
-
-help-all:
-	@for file in $(MAKEFILE_LIST); do echo "$$file"; grep -hE '^[a-z][a-z-]*:.* ###? ' $$file | $(LIST); done
+	@grep -hE '^[a-z][a-z-]*:.* ## ' $(MAKEFILE_LIST) | sed -E 's/:[^#]*## /\t/' | awk -F'\t' '{printf "  make %-11s %s\n", $$1, $$2}'
 
 # ---- build -------------------------------------------------------------------
 
 .PHONY: build
-build: ### bin/holdfast (agent, engine, command line) and the provider
+build: ## bin/holdfast (agent, engine, command line) and the provider
 	@$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/holdfast ./cmd/holdfast
 	@$(GO) build -ldflags '$(LDFLAGS)' -o $(BIN)/terraform-provider-holdfast .
-
-$(BIN)/dev.tfrc: GNUmakefile
-	@mkdir -p $(BIN)
-	@printf 'provider_installation {\n  dev_overrides {\n    "registry.terraform.io/holdfastdb/holdfast" = "%s"\n    "registry.opentofu.org/holdfastdb/holdfast" = "%s"\n  }\n  direct {}\n}\n' '$(BIN)' '$(BIN)' > $@
+	@printf 'provider_installation {\n  dev_overrides {\n    "registry.terraform.io/holdfastdb/holdfast" = "%s"\n    "registry.opentofu.org/holdfastdb/holdfast" = "%s"\n  }\n  direct {}\n}\n' '$(BIN)' '$(BIN)' >$(TF_CLI_CONFIG_FILE)
 
 $(BIN)/tofu: tools/go.mod tools/go.sum
 	@echo "No terraform or tofu on PATH: building OpenTofu into bin/ (once, some minutes). Set TERRAFORM=/path/to/terraform to use another." >&2
 	@cd tools && $(GO) build -o $@ github.com/opentofu/opentofu/cmd/tofu
 
-.PHONY: terraform
-terraform: $(BIN)/dev.tfrc $(if $(filter $(BIN)/tofu,$(TERRAFORM)),$(BIN)/tofu)
-
 .PHONY: deps
 deps: ## install missing Debian packages for disk management
-	@scripts/deps.sh
-
-.PHONY: deps-browser deps-race deps-tests
-deps-race:
-	@scripts/deps.sh
-	@scripts/deps.sh race
-deps-browser:
-	@scripts/deps.sh browser
-deps-tests:
-	@scripts/deps.sh tests
-
-.PHONY: deps-containers
-deps-containers:
-	@scripts/deps.sh containers
-
-# This is one recipe, because two runs of apt-get exclude each other.
-.PHONY: deps-all
-deps-all:
-	@for set in '' browser tests containers race; do scripts/deps.sh $$set; done
-
-.PHONY: deps-vm
-deps-vm:
-	@scripts/deps.sh vm
+	@scripts/deps.sh disks
 
 .PHONY: install
 install: ## install both binaries into GOBIN
@@ -96,25 +67,25 @@ install: ## install both binaries into GOBIN
 # ---- a cluster on this machine -----------------------------------------------
 
 .PHONY: run
-run: apply ### build, apply examples/local, show its status, write a key and read it from another node
+run: apply ## build, apply examples/local, show its status, write a key and read it from another node
 	@scripts/tour.sh "$(TERRAFORM)" $(EXAMPLE) $(BIN)/holdfast
 
 .PHONY: apply
-apply: build deps terraform ### apply examples/local again (BACKEND=, FAILOVER_MODE=, NODE_NAMES=, DIRECTORY=)
+apply: build deps $(TOFU) ## apply examples/local again (BACKEND=, FAILOVER_MODE=, NODE_NAMES=, DIRECTORY=)
 	@$(TERRAFORM) -chdir=$(EXAMPLE) apply -auto-approve -input=false $(NOCOLOR) $(TFVARS)
 
 .PHONY: plan
-plan: build terraform ### terraform plan -detailed-exitcode on examples/local: 0 means no changes, 2 means changes
+plan: build $(TOFU) ## terraform plan -detailed-exitcode on examples/local: 0 means no changes, 2 means changes
 	@$(TERRAFORM) -chdir=$(EXAMPLE) plan -detailed-exitcode -input=false $(NOCOLOR) $(TFVARS)
 
 .PHONY: drift
-drift: build terraform ### stop one engine of make run and show the drift in a plan; make apply restarts it
+drift: build $(TOFU) ## stop one engine of make run and show the drift in a plan; make apply restarts it
 	@scripts/drift.sh "$(TERRAFORM)" $(EXAMPLE) $(PLACE) $(NOCOLOR) $(TFVARS)
 
 .PHONY: stop
 # The refresh before a destroy is a plan, which may be refused without the variables of the last apply. It is skipped,
 # because the state has everything that must be destroyed.
-stop: build terraform ### destroy the cluster of make run and remove its files
+stop: build $(TOFU) ## destroy the cluster of make run and remove its files
 	@$(TERRAFORM) -chdir=$(EXAMPLE) destroy -refresh=false -auto-approve -input=false $(NOCOLOR) $(TFVARS)
 
 .PHONY: drill
@@ -124,19 +95,20 @@ drill: build ## as root: stall the leader's data disk for 5 s under load, in the
 # ---- a cluster on an emulated Compute Engine -----------------------------------
 
 .PHONY: run-gce plan-gce stop-gce
-run-gce: build deps-containers terraform ## as root: apply examples/gce to an emulator, with containers as machines; needs no account
-	@GO="$(GO)" scripts/gce.sh run "$(TERRAFORM)" $(BIN)
+run-gce: build $(TOFU) ## as root: apply examples/gce to an emulator, with containers as machines; needs no account
+	@scripts/deps.sh containers
+	@scripts/gce.sh run "$(TERRAFORM)" $(BIN)
 
-plan-gce: build terraform ## terraform plan -detailed-exitcode on the cluster of make run-gce
+plan-gce: build $(TOFU) ## terraform plan -detailed-exitcode on the cluster of make run-gce
 	@scripts/gce.sh plan "$(TERRAFORM)" $(BIN)
 
-stop-gce: build terraform ## destroy the cluster of make run-gce, and stop the emulator
+stop-gce: build $(TOFU) ## destroy the cluster of make run-gce, and stop the emulator
 	@scripts/gce.sh stop "$(TERRAFORM)" $(BIN)
 
 # ---- everything else ---------------------------------------------------------
 
 .PHONY: clean
-clean: ### remove build output (does not stop a running cluster: run make stop first)
+clean: ## remove build output (does not stop a running cluster: run make stop first)
 	rm -rf $(BIN)
 
-include make/suites.mk make/tiers.mk make/lint.mk make/bench.mk make/release.mk
+include make/release.mk make/test.mk make/long.mk make/lint.mk make/bench.mk

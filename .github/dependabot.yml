@@ -7,7 +7,7 @@ updates:
     groups:
       libraries:
         update-types: [minor, patch]
-        # Consensus and storage get a pull request each; run make fault on it.
+        # Consensus and storage get a pull request each; run make test-long SUITE=fault on it.
         exclude-patterns: ["github.com/hashicorp/raft*", go.etcd.io/bbolt]
     ignore:
       # This version does not build with our version of raft.

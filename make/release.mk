@@ -10,22 +10,20 @@ GOVULNCHECK     := golang.org/x/vuln/cmd/govulncheck@v1.7.0
 ALL_PLATFORMS := linux_amd64 linux_arm64 darwin_amd64 darwin_arm64 freebsd_amd64 freebsd_arm64 windows_amd64
 PLATFORMS      = $(if $(ALL),$(ALL_PLATFORMS),$(shell $(GO) env GOHOSTOS)_$(shell $(GO) env GOHOSTARCH))
 
-# 1 requires the image's variant consul, and 0 omits it. By default it is built if Debian's packages can be downloaded.
-testimage testpackage: CONSUL_IMAGE = 1
-
+# CONSUL_IMAGE=1 requires the image's variant consul, and 0 omits it. By default it is built if Debian's packages can be downloaded.
 .PHONY: package
 package: ## the files of a release in bin/release: archives, .deb, .rpm, images, checksums (VERSION=1.2.3, ALL=1: every platform)
-	@goreleaser=$$($(FIND_GORELEASER)); GO="$(GO)" CONSUL_IMAGE=$(CONSUL_IMAGE) scripts/package.sh "$$goreleaser" '$(VERSION)' '$(PLATFORMS)' $(BIN)/release
+	@goreleaser=$$($(FIND_GORELEASER)); CONSUL_IMAGE=$(CONSUL_IMAGE) scripts/package.sh "$$goreleaser" '$(VERSION)' '$(PLATFORMS)' $(BIN)/release
 
 ARCHS := amd64 arm64
 
 .PHONY: image
-image: ### the container images, as archives in bin/image; needs no Docker engine (ARCHS="amd64 arm64", VERSION=1.2.3)
-	@GO="$(GO)" CONSUL_IMAGE=$(CONSUL_IMAGE) scripts/image.sh '$(VERSION)' '$(LDFLAGS)' '$(ARCHS)' $(BIN)/image
+image: ## the container images, as archives in bin/image; needs no Docker engine (ARCHS="amd64 arm64", VERSION=1.2.3)
+	@CONSUL_IMAGE=$(CONSUL_IMAGE) scripts/image.sh '$(VERSION)' '$(LDFLAGS)' '$(ARCHS)' $(BIN)/image
 
 .PHONY: tag
 tag: ## tag a release of HEAD, with the guides' links adapted to the registries (VERSION=1.2.3)
-	@GO="$(GO)" scripts/tag.sh 'v$(VERSION)'
+	@scripts/tag.sh 'v$(VERSION)'
 
 .PHONY: sign
 sign: ## sign the two checksum files in bin/release with a GnuPG key (KEY=fingerprint)
@@ -37,16 +35,3 @@ push-image: $(BIN)/push-image ## push the images in bin/release as one image per
 
 $(BIN)/push-image: $(wildcard tools/image/push/*.go) tools/image/go.mod
 	@$(GO) -C tools/image build -o $@ ./push
-
-.PHONY: lint-release
-lint-release: ## check the GitHub workflows with actionlint, and GoReleaser's configuration
-	@actionlint=$$($(FIND_ACTIONLINT)); "$$actionlint" .github/workflows/*.yml
-	@goreleaser=$$($(FIND_GORELEASER)); "$$goreleaser" check
-
-# A multi-architecture image needs at least two.
-testpackage: PLATFORMS = $(if $(ALL),$(ALL_PLATFORMS),linux_amd64 linux_arm64)
-testpackage: lint-release $(BIN)/push-image
-
-.PHONY: vulncheck
-vulncheck: ## report known vulnerabilities that the two binaries can reach; queries Go's vulnerability database
-	$(GO) run $(GOVULNCHECK) . ./cmd/holdfast

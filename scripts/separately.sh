@@ -1,17 +1,17 @@
 #!/usr/bin/env bash
 # Runs each test of a package in its own process, several at a time. The tests of test/gce need this to run
 # concurrently: their machines have the same addresses, and each process has one network namespace. sample.sh selects
-# among the tests that match the pattern.
-# Usage: separately.sh PROCESSES TIMEOUT PACKAGE PATTERN REPORT-COMMAND...
+# among the tests that do not match the pattern SKIP.
+# Usage: separately.sh PROCESSES TIMEOUT PACKAGE SKIP REPORT-COMMAND...
 set -euo pipefail
-processes=$1 timeout=$2 package=$3 pattern=$4
+processes=$1 timeout=$2 package=$3 skip=$4
 shift 4
 go=${GO:-go}
 scripts=$(realpath "$(dirname "$0")")
 work=$(mktemp -d)
 trap 'rm -rf "$work"' EXIT
 
-"$go" test -c -vet=off -ldflags '-s -w' -o "$work/test" "$package"
+"$go" test -c -vet=off -tags root,programs,long -ldflags '-s -w' -o "$work/test" "$package"
 cd "$package"
 
 # run TEST REPORT-COMMAND... prints the test's result in one piece when it has finished.
@@ -26,5 +26,5 @@ run() {
 }
 export -f run
 export go package timeout work
-tests=$("$work/test" -test.list "$pattern" | grep '^Test' | "$scripts/sample.sh")
+tests=$("$work/test" -test.list '^Test' | grep -vxE "$skip" | "$scripts/sample.sh")
 xargs -P "$processes" -I{} bash -c 'run "$@"' bash {} "$@" <<<"$tests"

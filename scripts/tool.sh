@@ -22,6 +22,8 @@ installed() {
 }
 
 if [ -z "$pinned" ] && command -v "$name"; then exit; fi
+# Suites that run side by side take turns.
+if command -v flock >/dev/null; then exec 9<"$0" && flock 9; fi
 if ! installed >/dev/null; then
   if ! command -v micromamba >/dev/null; then
     if [ -n "$pinned" ]; then

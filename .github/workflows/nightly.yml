@@ -6,7 +6,7 @@ on:
   workflow_dispatch:
     inputs:
       tier:
-        description: The release tier runs every sweep in full, and adds the slowest targets
+        description: The release tier runs every sweep in full, and adds the slowest suites
         type: choice
         options: [nightly, release]
         default: nightly
@@ -31,14 +31,16 @@ jobs:
           persist-credentials: false
       - id: list
         shell: bash
+        env:
+          TIER: ${{ inputs.tier || 'nightly' }}
         run: |
-          suites=$(make -s nightly-suites | jq -cnR '[inputs]')
+          suites=$(make -s test-long LIST=1 TIER="$TIER" | jq -cnR '[inputs]')
           echo "suites=$suites" >>"$GITHUB_OUTPUT"
           echo "date=$(date -u +%Y%m%d)" >>"$GITHUB_OUTPUT"
 
   # Each suite is a job, so "Re-run failed jobs" repeats only the suites that failed, with the same sample.
   suite:
-    name: make ${{ matrix.suite }}
+    name: ${{ matrix.suite }}
     needs: list
     strategy:
       fail-fast: false
@@ -49,10 +51,10 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # upgrade tests build the released commits
+          fetch-depth: 0 # upgrade tests build released commits
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: sudo env "PATH=$PATH" make nightly SUITES="$SUITE" TIER="$TIER" HOLDFAST_SAMPLE="$SAMPLE"
+      - run: sudo env "PATH=$PATH" make test-long SUITE="$SUITE" TIER="$TIER" HOLDFAST_SAMPLE="$SAMPLE"
         env:
           SUITE: ${{ matrix.suite }}
           TIER: ${{ inputs.tier || 'nightly' }}
@@ -66,9 +68,8 @@ jobs:
         with:
           name: failure-${{ matrix.suite }}-${{ github.run_attempt }}
           path: |
-            bin/*.log
+            bin/_artifacts/
             bin/mutations/
-            bin/nightly/
             **/testdata/fuzz/
 
   vulnerabilities:
@@ -80,4 +81,4 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: make vulncheck
+      - run: make test-long SUITE=vulnerabilities

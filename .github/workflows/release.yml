@@ -29,7 +29,7 @@ jobs:
           path: bin/release/
           if-no-files-found: error
       - name: Rehearse the release with these files
-        run: sudo env "PATH=$PATH" make --assume-old=package testpackage
+        run: sudo env "PATH=$PATH" make test-long SUITE=packages PACKAGED=1
 
   # The only job with the signing key. It runs no build tool and only GitHub's own actions.
   sign:

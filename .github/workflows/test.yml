@@ -24,12 +24,13 @@ jobs:
           persist-credentials: false
       - uses: ./.github/actions/setup
       - run: make test
-      # The short tier leaves out some packages and the released interfaces, which must also work without root.
-      - run: make unit compat SHORT=1
+      # The short tier leaves out some packages and the recordings of releases, which must also work without root.
+      - run: make test PACKAGES=./...
+      - run: make test TIER=full PACKAGES=./test/released
 
-  # .ci/run lints the main module.
+  # .ci/run lints only the main module.
   modules:
-    name: make lint-modules lint-peers
+    name: make lint ALL=1
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
@@ -37,7 +38,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: make lint-modules lint-peers
+      - run: make lint ALL=1
 
   platforms:
     name: make package ALL=1
@@ -51,7 +52,7 @@ jobs:
       - run: make package ALL=1
 
   acceptance:
-    name: make testacc-main, as root
+    name: The main acceptance tests, as root
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
@@ -59,10 +60,10 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: sudo env "PATH=$PATH" make testacc-main
+      - run: sudo env "PATH=$PATH" make test-long SUITE=acceptance ARGS=-short
 
   race:
-    name: make race-quick, as root
+    name: The race detector on the quick packages, as root
     runs-on: ubuntu-24.04
     timeout-minutes: 45
     steps:
@@ -70,7 +71,11 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/setup
-      - run: sudo env "PATH=$PATH" make race-quick
+      - run: sudo env "PATH=$PATH" make test-long SUITE=race TIER=release PACKAGES="$PACKAGES"
+        env:
+          PACKAGES: >-
+            ./engine/internal/... ./engine/node/... ./engine/console/... ./engine/verify/...
+            ./hostagent/drill/... ./hostagent/supervise/... ./test/gcefake/metadata/...
 
   root:
     name: .ci/run, as root
@@ -79,7 +84,7 @@ jobs:
     steps:
       - uses: actions/checkout@v6
         with:
-          fetch-depth: 0 # upgrade tests build the released commits
+          fetch-depth: 0 # apidiff compares with the previous release
           persist-credentials: false
       - uses: ./.github/actions/setup
       - run: sudo env "PATH=$PATH" .ci/run

@@ -44,8 +44,6 @@ func example(guide, file string) generatedPart {
 
 // TestGenerated checks that the generated parts of the pages are up to date. It fails if a setting's default changes or
 // a generated part is edited.
-//
-//holdfast:suite generate
 func TestGenerated(t *testing.T) {
 	for _, part := range []generatedPart{
 		{"cli.md", "commands", commands},

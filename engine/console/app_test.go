@@ -156,8 +156,6 @@ func (p *tab) logIn() {
 }
 
 // TestBrowserApp uses the console with the keyboard alone, through a load balancer and through a client node.
-//
-//holdfast:suite browser
 func TestBrowserApp(t *testing.T) {
 	ctx, s := browser(t), newSite(t)
 	s.call("PUT", "/v1/catalog/register", `{"Node": "db-1", "Address": "192.0.2.1", "Service": {"Service": "db", "Port": 5432, "Tags": [`+quote(markup)+`]},

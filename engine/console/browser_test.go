@@ -47,14 +47,14 @@ func browser(t *testing.T) context.Context {
 	if testing.Short() {
 		t.Skip("-short: no browser is started")
 	}
-	path := os.Getenv("HOLDFAST_CHROMIUM")
+	var path string
 	for _, name := range []string{"chromium", "chromium-browser", "google-chrome"} {
 		if path == "" {
 			path, _ = exec.LookPath(name)
 		}
 	}
 	if path == "" {
-		t.Skip("requires Chromium: run `make browser` as root, or set HOLDFAST_CHROMIUM")
+		t.Skip("requires Chromium on PATH: scripts/deps.sh browser installs it")
 	}
 	home := t.TempDir()
 	opts := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]), chromedp.ExecPath(path),
@@ -212,12 +212,6 @@ func (p *tab) keep(name string) {
 	p.t.Helper()
 	png := run(p, chromedp.FullScreenshot(100))
 	dir := p.t.ArtifactDir()
-	if d := os.Getenv("HOLDFAST_SCREENSHOTS"); d != "" {
-		dir = d
-		if err := os.MkdirAll(dir, 0o755); err != nil {
-			p.t.Fatal(err)
-		}
-	}
 	if err := os.WriteFile(filepath.Join(dir, name+".png"), png, 0o644); err != nil {
 		p.t.Fatal(err)
 	}
@@ -237,8 +231,6 @@ var looks = []struct {
 
 // TestBrowserNode views a real node under load, and then while its data disk hangs. It fails without the policy's
 // style-src, without charts.js, and with a table that is too wide.
-//
-//holdfast:suite browser
 func TestBrowserNode(t *testing.T) {
 	ctx := browser(t)
 	// The load of the browser must not cause an election.
@@ -306,8 +298,6 @@ func TestBrowserNode(t *testing.T) {
 }
 
 // TestBrowserNoData checks that a chart without data explains why.
-//
-//holdfast:suite browser
 func TestBrowserNoData(t *testing.T) {
 	ctx := browser(t)
 	url := serve(t, console.StartFixture(t, "disabled"))
@@ -320,8 +310,6 @@ func TestBrowserNoData(t *testing.T) {
 }
 
 // TestBrowserStates renders states that a healthy cluster does not reach.
-//
-//holdfast:suite browser
 func TestBrowserStates(t *testing.T) {
 	ctx := browser(t)
 	for _, state := range []string{"failed-over", "two-stores", "no-leader", "healthy-follower", "side-nearly-full"} {
@@ -349,8 +337,6 @@ func TestBrowserStates(t *testing.T) {
 }
 
 // TestBrowserText compares the text of the node's section in every state with testdata/pages.
-//
-//holdfast:suite browser
 func TestBrowserText(t *testing.T) {
 	ctx := browser(t)
 	var h switchable
@@ -393,8 +379,6 @@ const pageText = `[document.title, ...[...document.querySelectorAll(".title, .ve
 
 // TestBrowserUnreachable checks that the page reports when its state is outdated, recovers when the node returns, and
 // discards its samples if the engine has restarted.
-//
-//holdfast:suite browser
 func TestBrowserUnreachable(t *testing.T) {
 	ctx := browser(t)
 	var h switchable

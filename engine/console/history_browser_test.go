@@ -13,8 +13,6 @@ import (
 )
 
 // TestBrowserHistory goes from the event of a deletion to its undo, and then tries a restore to a time, with markup in names and values.
-//
-//holdfast:suite browser
 func TestBrowserHistory(t *testing.T) {
 	ctx, s := browser(t), newSite(t)
 	cluster.Eventually(t, "the history", func() error {

@@ -34,8 +34,6 @@ func (p *tab) inspect(base, name string) {
 
 // TestBrowserNodes follows Consul's bookmarks through a client node, under default deny and with markup in every name. It fails
 // without the style of addresses.
-//
-//holdfast:suite browser
 func TestBrowserNodes(t *testing.T) {
 	ctx, s := browser(t), newSite(t)
 	const node, service, id = "n/" + markup, "s/" + markup, "i/" + markup

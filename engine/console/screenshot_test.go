@@ -22,8 +22,6 @@ import (
 
 // TestBrowserScreenshot shows the overview of a cluster that keeps committing while the leader's data disk hangs. With
 // -update, it rewrites screenshot.png, the picture in the project's README.
-//
-//holdfast:suite browser
 func TestBrowserScreenshot(t *testing.T) {
 	ctx, backups := browser(t), t.TempDir()
 	c := cluster.New(t, cluster.Options{Name: "orders", Dir: pictureDir(t), Side: true, Configure: func(cfg *node.Config) {

@@ -16,8 +16,6 @@ import (
 
 // TestBrowserServices checks that a service on a critical node ranks first, and that its page explains DNS. Names, tags and
 // output contain markup.
-//
-//holdfast:suite browser
 func TestBrowserServices(t *testing.T) {
 	ctx := browser(t)
 	c := cluster.New(t, cluster.Options{Servers: 1, Configure: func(cfg *node.Config) {

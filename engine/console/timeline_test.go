@@ -11,8 +11,6 @@ import (
 )
 
 // The timeline shows names as text, and only to a token that may read them.
-//
-//holdfast:suite browser
 func TestBrowserTimeline(t *testing.T) {
 	ctx, s := browser(t), newSite(t)
 	s.call("PUT", "/v1/catalog/register", `{"Node": `+quote(markup)+`, "Address": "192.0.2.1", "Check": {"Name": "disk", "Status": "critical"}}`)

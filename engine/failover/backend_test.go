@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/boltstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -272,7 +273,7 @@ func TestBackendCompaction(t *testing.T) {
 	for backend := range backends {
 		t.Run(backend, func(t *testing.T) {
 			n := uint64(entries)
-			if testing.Short() {
+			if !tier.Has(tier.Long) {
 				n /= 10
 			}
 			r := open(t, filepath.Join(t.TempDir(), "log"), filepath.Join(t.TempDir(), "side"), backend)

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const smallRoom = 200 << 10
@@ -152,7 +153,7 @@ func TestGapAfterAdoptedRecords(t *testing.T) {
 // adopted ones as durable in their own epoch.
 func TestCrashWithBacklog(t *testing.T) {
 	seeds := uint64(6)
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		seeds = 1
 	}
 	for seed := range seeds {

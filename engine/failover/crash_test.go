@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // TestCrashEverywhere covers power failures and torn records. A machine runs through hangs, failovers, drains, fences
@@ -40,7 +41,7 @@ func TestCrashEverywhere(t *testing.T) {
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			failures := 0
-			if testing.Short() {
+			if !tier.Has(tier.Long) {
 				tc.seeds = 2 // one per hedge mode
 			}
 			for seed := range tc.seeds {

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // TestHistories runs random histories against the real log in virtual time. They consist of appends (some with
@@ -25,7 +27,7 @@ import (
 // 20). The windows of the other rules are too narrow for random testing, so model_test.go checks them one by one.
 func TestHistories(t *testing.T) {
 	n := uint64(300)
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		n = 20
 	}
 	for seed := range n {

@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // This file model-checks the tracker's rules. It runs a tracker against an abstract primary, fence and journal, and
@@ -497,7 +499,7 @@ func (m *search) run() int {
 
 func TestModel(t *testing.T) {
 	maxOps := 4
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		maxOps = 3
 	}
 	for _, either := range []bool{false, true} {
@@ -512,7 +514,7 @@ func TestModel(t *testing.T) {
 
 func TestModelWithBacklog(t *testing.T) {
 	searches := []search{{either: true, earlier: true, maxOps: 2, crashes: 2}}
-	if !testing.Short() {
+	if tier.Has(tier.Long) {
 		searches = []search{{maxOps: 3, crashes: 2}, {either: true, maxOps: 3, crashes: 2}, {either: true, earlier: true, maxOps: 3, crashes: 2}}
 	}
 	for _, m := range searches {
@@ -526,9 +528,7 @@ func TestModelWithBacklog(t *testing.T) {
 }
 
 func TestModelFindsMissingBacklogRules(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it searches for a second")
-	}
+	tier.Need(t, tier.Long) // it searches for a second
 	for name, r := range map[string]rules{
 		"skip without emptying the primary":                 {skipKeeps: true},
 		"acknowledge from the primary over skipped records": {eitherSkipped: true},

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // TestRestoredPrimary runs random histories of appends, terms, stalls and restarts, and then combines the last side disk with
@@ -25,7 +26,7 @@ import (
 // It fails without checkRemains.
 func TestRestoredPrimary(t *testing.T) {
 	seeds := uint64(12)
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		seeds = 3
 	}
 	outcomes := map[bool]int{}

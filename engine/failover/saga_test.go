@@ -4,13 +4,13 @@
 package failover
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
-	"strconv"
 	"strings"
 	"sync"
 	"testing"
@@ -22,6 +22,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
+)
+
+var (
+	sagaFrom  = flag.Uint64("saga-from", 0, "the first seed of TestSagas")
+	sagaSeeds = flag.Uint64("saga-seeds", 0, "the number of its seeds; 0 runs a few")
 )
 
 // TestSagas runs random histories of the log in its production setup, over walstore on disks that lose power. It issues
@@ -30,34 +36,20 @@ import (
 //
 // By default only a few seeds run. To choose their number and the first seed:
 //
-//	HOLDFAST_FAULT_SEEDS=2000 HOLDFAST_FAULT_FROM=100 go test -run TestSagas ./engine/failover
+//	go test -run TestSagas ./engine/failover -saga-seeds 2000 -saga-from 100
 //
 // It fails without either of the two repairs that walstore makes when it opens; see TestHalfMadeSegment and
 // TestLostWriteBack.
 func TestSagas(t *testing.T) {
 	few := uint64(60)
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		few = 20
 	}
-	from := number(t, "HOLDFAST_FAULT_FROM", 0)
-	for seed := from; seed < from+number(t, "HOLDFAST_FAULT_SEEDS", few); seed++ {
+	for seed := *sagaFrom; seed < *sagaFrom+cmp.Or(*sagaSeeds, few); seed++ {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) { newSaga(t, seed).run() })
 		})
 	}
-}
-
-func number(t *testing.T, name string, otherwise uint64) uint64 {
-	t.Helper()
-	text := os.Getenv(name)
-	if text == "" {
-		return otherwise
-	}
-	n, err := strconv.ParseUint(text, 10, 64)
-	if err != nil {
-		t.Fatalf("%s: %v", name, err)
-	}
-	return n
 }
 
 // A saga is one random history of one log, across several restarts.
@@ -166,7 +158,7 @@ func (s *saga) fatalf(format string, args ...any) {
 	s.t.Helper()
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.t.Fatalf("%s\nwhat happened: %s\nagain: HOLDFAST_FAULT_FROM=%d HOLDFAST_FAULT_SEEDS=1 go test -run TestSagas ./engine/failover",
+	s.t.Fatalf("%s\nwhat happened: %s\nagain: go test -run TestSagas ./engine/failover -saga-seeds 1 -saga-from %d",
 		fmt.Sprintf(format, args...), strings.Join(s.trace, "; "), s.seed)
 }
 

@@ -15,6 +15,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // A catalogHistory generates commands and queries from few values, so that they collide often.
@@ -269,11 +270,10 @@ func indexEntries(c Catalog) map[string]uint64 {
 }
 
 // It fails if catalogIndex.update skips remove, or if a restore does not rebuild the index.
-//
-//holdfast:suite sequential
 func TestIndexedQueriesEqualScans(t *testing.T) {
+	skipUnderRace(t)
 	seeds := uint64(40)
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		seeds = 6
 	}
 	for seed := range seeds {

@@ -143,9 +143,8 @@ type pastState struct {
 // leader's clock jumps, the limits change, and a follower keeps restarting from snapshots.
 //
 // It fails if an eviction, a purge or an omitted sweep leaves no gap, or if any way to change a key is not recorded.
-//
-//holdfast:suite sequential
 func TestRestoreMatchesModel(t *testing.T) {
+	skipUnderRace(t)
 	t.Parallel()
 	for seed := range uint64(9) {
 		r, ample := rand.New(rand.NewPCG(seed, 14)), seed%3 == 0
@@ -260,9 +259,8 @@ func checkRandomRestore(t *testing.T, r *rand.Rand, m *recording, states []pastS
 }
 
 // Each kind of noise writes many times the limit. The test fails with a single tree, and if victim ignores the weights.
-//
-//holdfast:suite sequential
 func TestNoiseKeepsADeletedPrefix(t *testing.T) {
+	skipUnderRace(t)
 	t.Parallel()
 	const limit, keys = 1 << 20, 500
 	value := make([]byte, 200)
@@ -435,9 +433,8 @@ func TestHistoryGivesWayToKeys(t *testing.T) {
 }
 
 // The estimate must not be below the memory that the history keeps alive, whatever fills it, and however often.
-//
-//holdfast:suite sequential
 func TestHistoryMemoryIsBounded(t *testing.T) {
+	skipUnderRace(t)
 	const limit = 4 << 20
 	heap := func() int64 {
 		var s runtime.MemStats

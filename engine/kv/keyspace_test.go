@@ -44,9 +44,8 @@ func manyDeletions(n int) (cmds []Command) {
 }
 
 // TestChangesReproduceTheList applies the changes since an earlier state to a copy of that state, or of a later one.
-//
-//holdfast:suite sequential
 func TestChangesReproduceTheList(t *testing.T) {
+	skipUnderRace(t)
 	kinds, refused, locked := map[ChangeKind]int{}, 0, 0
 	for seed := range uint64(12) {
 		r, m := rand.New(rand.NewPCG(seed, 0)), New()

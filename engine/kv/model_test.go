@@ -178,9 +178,8 @@ func (m *model) read(q Query) Answer {
 //
 // It fails without the dedup lookup, if CreateIndex is not kept, if an origin's last active index is not restored, or
 // if the index of a list is not collected.
-//
-//holdfast:suite sequential
 func TestModel(t *testing.T) {
+	skipUnderRace(t)
 	key := rapid.Custom(func(t *rapid.T) string {
 		return rapid.StringOfN(rapid.RuneFrom([]rune("ab/")), 1, 4, -1).Draw(t, "key")
 	})

@@ -70,9 +70,8 @@ func randomCommand(t *testing.T, r *rand.Rand, m *StateMachine) Command {
 
 // TestReplicasAreByteEqual applies random commands to a leader, which also runs trials, and to a
 // follower that keeps restarting from snapshots. The graveyard is full until the first restore.
-//
-//holdfast:suite sequential
 func TestReplicasAreByteEqual(t *testing.T) {
+	skipUnderRace(t)
 	t.Parallel()
 	const firstRestore = 400
 	r := rand.New(rand.NewPCG(1, 2))
@@ -120,8 +119,8 @@ func TestReplicasAreByteEqual(t *testing.T) {
 	}
 }
 
-//holdfast:suite sequential
 func TestRaiseMakesReplicasEqual(t *testing.T) {
+	skipUnderRace(t)
 	t.Parallel()
 	replayed := fullGraveyard(t, 5)
 	installed := throughSnapshot(t, replayed)

@@ -171,9 +171,8 @@ func (m *undoModel) undo(t *testing.T, complete bool) uint64 {
 }
 
 // The test fails if a draft misses a write, if the state machine overwrites a newer key, or if a snapshot lacks the stage.
-//
-//holdfast:suite sequential
 func TestUndoMatchesModel(t *testing.T) {
+	skipUnderRace(t)
 	t.Parallel()
 	for seed := range uint64(6) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

@@ -89,8 +89,8 @@ func TestWork(t *testing.T) {
 	}
 }
 
-//holdfast:suite sequential
 func TestOriginsAreBounded(t *testing.T) {
+	skipUnderRace(t)
 	for level, want := range map[uint64]int{Level9: dedupOrigins + 1, Level10: dedupOrigins * 7 / 8} {
 		m := withKeys(t, level, 1)
 		cmds := make([]Command, dedupOrigins+1)

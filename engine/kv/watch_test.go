@@ -10,13 +10,13 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // Without the summaries, the first eviction moves every quiet index. The golden file freezes the compaction.
 func TestEvictionsLeaveQuietIndexes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it deletes 650,000 keys")
-	}
+	tier.Need(t, tier.Long) // it deletes 650,000 keys
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 0))
 	shapes := []func(int) string{

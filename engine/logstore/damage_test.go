@@ -25,6 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/verify"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 func must(t testing.TB, errs ...error) {
@@ -269,7 +270,7 @@ func (im image) verify(t *testing.T, dir string, d damage, r logReader) (found b
 
 // cases returns how many of n random cases a test tries.
 func cases(n int) int {
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		return max(1, n/6)
 	}
 	return n

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/raftkey"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const salvageEntries = 60
@@ -61,7 +62,7 @@ func salvageFixture(t *testing.T, o Options) (dir, path string) {
 func TestSalvageClaimsOnlyWhatItHas(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(400)
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		seeds = 40
 	}
 	for _, backend := range Backends() {
@@ -147,7 +148,7 @@ func TestRewriteStopsAnywhere(t *testing.T) {
 					return nil
 				}
 				left--
-				if left < 0 && !testing.Short() {
+				if left < 0 && tier.Has(tier.Long) {
 					return syscall.EIO
 				}
 				return nil

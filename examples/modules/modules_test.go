@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package modules checks the Terraform modules in this directory against the schema of holdfast_cluster. It needs no
-// terraform binary; `make testmodule` runs the modules' own tests.
+// terraform binary; `make test-long SUITE=terraform-modules` runs the modules' own tests.
 package modules
 
 import (

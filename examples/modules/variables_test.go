@@ -44,8 +44,6 @@ var defaults = map[string]string{
 }
 
 // TestGenerated checks that a module passes each attribute of the cluster through, from a variable of the attribute's type.
-//
-//holdfast:suite generate
 func TestGenerated(t *testing.T) {
 	attributes := model.Schema(t.Context()).Attributes
 	for _, name := range modules {

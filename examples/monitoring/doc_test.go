@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package monitoring tests the files in this directory: they must parse, every metric that they use must exist, and
-// every alert must be tested and documented. If $PROMTOOL is set, promtool checks them too. `make monitoring` builds
+// every alert must be tested and documented. In the nightly tier, promtool checks them too. `make test-long SUITE=monitoring` builds
 // promtool.
 package monitoring
 

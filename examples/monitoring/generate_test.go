@@ -17,8 +17,6 @@ import (
 var update = flag.Bool("update", false, "write rules.yml and the sections of RUNBOOK.md")
 
 // TestGenerated fails if an alert, a remedy or a kind of finding has changed without the files.
-//
-//holdfast:suite generate
 func TestGenerated(t *testing.T) {
 	const marker = "<!-- generated: alerts -->\n\n"
 	introduction, _, found := strings.Cut(readFile(t, "RUNBOOK.md"), marker)

@@ -16,16 +16,15 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
-// promtool runs $PROMTOOL and returns its output.
+// promtool runs the promtool on PATH and returns its output.
 func promtool(t *testing.T, args ...string) (string, error) {
 	t.Helper()
-	tool := os.Getenv("PROMTOOL")
-	if tool == "" {
-		t.Skip("PROMTOOL is not set: make monitoring builds one and runs this")
-	}
-	out, err := exec.CommandContext(t.Context(), tool, args...).CombinedOutput()
+	tier.Need(t, tier.Programs, tier.Long)
+	out, err := exec.CommandContext(t.Context(), "promtool", args...).CombinedOutput()
 	return string(out), err
 }
 

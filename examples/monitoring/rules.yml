@@ -1,7 +1,7 @@
 # Alerts for holdfast clusters. Severities: critical pages an operator, warning can
 # wait for working hours. RUNBOOK.md has a section for each alert.
 #
-# "make generate" writes this file from internal/alerts, and "make monitoring" tests it.
+# "make generate" writes this file from internal/alerts, and "make test-long SUITE=monitoring" tests it.
 groups:
   # The problems that holdfast status reports. Each description has the status's own remedy.
   - name: holdfast-findings

@@ -1,4 +1,4 @@
-# For `promtool test rules`; `make monitoring` runs it. Each test checks that an alert
+# For `promtool test rules`; `make test-long SUITE=monitoring` runs it. Each test checks that an alert
 # fires after its pending period, and not otherwise. findings_test.go has the tests of single
 # findings. Every test uses the same query, which lists the firing alerts and their nodes,
 # so an alert that fires without being expected fails the test.

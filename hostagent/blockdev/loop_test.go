@@ -16,13 +16,14 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // TestLoops compares the output with lsblk's on every kind of device that a test can create: a labelled file system
 // with several mounts, a read-only device, and a partitioned device with a mounted partition and a swap partition.
-//
-//holdfast:suite alone
 func TestLoops(t *testing.T) {
+	tier.Need(t, tier.Programs)
 	l := makeLoops(t)
 	devices := compareHost(t, Host(), lsblk)
 

@@ -58,8 +58,6 @@ func TestComposed(t *testing.T) {
 }
 
 // TestHost compares with lsblk on the machine that the test runs on.
-//
-//holdfast:suite alone
 func TestHost(t *testing.T) { compareHost(t, Host(), lsblk) }
 
 // compareHost compares the discovered devices with lsblk's output before and after the discovery. Other processes may

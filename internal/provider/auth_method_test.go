@@ -14,9 +14,8 @@ import (
 )
 
 // TestAccAuthMethod applies the examples with a static key, and logs in after each change.
-//
-//holdfast:suite testacc-long
 func TestAccAuthMethod(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	tf, issuer, ctx := newWorkdir(s), testca.NewIssuer(t), t.Context()

@@ -15,9 +15,8 @@ import (
 )
 
 // TestAccDrain checks that a rolling restart drains each server, and that the times change without a restart.
-//
-//holdfast:suite testacc-long
 func TestAccDrain(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, true)
 	cfg := func(balancer, domain string) string {

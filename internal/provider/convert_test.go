@@ -15,9 +15,8 @@ import (
 
 // TestAccBackend changes the log backend under write load: first on a canary node, then on all nodes, then back. Each
 // plan shows the old and new backend, and the plan after each apply is empty.
-//
-//holdfast:suite testacc-long
 func TestAccBackend(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, true)
 	// A plan refuses to convert a log that writes to its side disk. With the default threshold, a busy machine causes that.

@@ -239,9 +239,8 @@ resource "holdfast_acl_token" "t" {
 
 // TestAccCredentialsLifecycle covers what follows the first apply: drift, imports, renewal, ephemeral certificates,
 // and a token that expires.
-//
-//holdfast:suite testacc-long
 func TestAccCredentialsLifecycle(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	a := newApplication(t)
 	team, ctx := a.team, t.Context()
@@ -366,9 +365,8 @@ output "read" {
 }
 
 // TestAccCredentialsExternalCA: after a move to an external CA, ca_certificate is that CA, and the cluster signs nothing.
-//
-//holdfast:suite testacc-long
 func TestAccCredentialsExternalCA(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	tf := newWorkdir(newSite(t, true))
 	tf.file("ca.tf", `output "ca" { value = holdfast_cluster.c.ca_certificate }`)

@@ -39,9 +39,8 @@ func TestAccDamagedStoreRepairsItself(t *testing.T) {
 
 // TestAccDamagedStore disables automatic repairs and damages the log of one server, whose engine no longer starts. A plan
 // names its store, and an apply with that ID replaces it once. The ID of a usable store is refused.
-//
-//holdfast:suite testacc-long
 func TestAccDamagedStore(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0) // as root, the built provider uses loop devices
 	tf := newWorkdir(s)

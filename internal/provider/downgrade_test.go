@@ -15,9 +15,8 @@ import (
 
 // TestAccRefusedBinary replaces the configured binary with a file that cannot be checked. The plan fails, but the
 // cluster can still be destroyed.
-//
-//holdfast:suite testacc-long
 func TestAccRefusedBinary(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	f := newMachines(t)
 	binary := filepath.Join(t.TempDir(), "holdfast")

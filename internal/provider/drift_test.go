@@ -68,7 +68,8 @@ resource "holdfast_acl_token" "admin" {
 func TestAccDrift(t *testing.T) {
 	t.Parallel()
 	root := os.Geteuid() == 0
-	if root && os.Getenv("TF_ACC") != "" && !inOwnNetwork(t) { // newSite skips the test without TF_ACC
+	needAcceptance(t)
+	if root && !inOwnNetwork(t) {
 		return
 	}
 	tf := newWorkdir(newSite(t, !root))

@@ -43,9 +43,8 @@ func (tf *workdir) expectTainted(want bool) {
 // TestAccFailedCreationIsReplaced checks that a creation that fails before the cluster accepts clients is an error. A
 // destroy then removes the cluster and an apply replaces it, even though it is protected, and even if the new configuration
 // could not adopt it.
-//
-//holdfast:suite testacc-long
 func TestAccFailedCreationIsReplaced(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	tf := newWorkdir(s)
@@ -70,9 +69,8 @@ func TestAccFailedCreationIsReplaced(t *testing.T) {
 
 // TestAccFailedCreationIsResumed: the cluster of a failed creation is completed after terraform untaint, and with
 // create_before_destroy, which must not destroy it afterwards.
-//
-//holdfast:suite testacc-long
 func TestAccFailedCreationIsResumed(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	tf := newWorkdir(s)
@@ -102,9 +100,8 @@ func TestAccFailedCreationIsResumed(t *testing.T) {
 
 // TestAccFailedCreationKeepsData: a tainted cluster that was completed by other means is never destroyed, and an adopted
 // one is never tainted. Neither is protected.
-//
-//holdfast:suite testacc-long
 func TestAccFailedCreationKeepsData(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	first, second, third := newWorkdir(s), newWorkdir(s), newWorkdir(s)
@@ -133,9 +130,8 @@ func TestAccFailedCreationKeepsData(t *testing.T) {
 // TestAccFailedCreationOfFile checks that holdfast cluster destroy removes a protected cluster whose creation failed, unless
 // an operator has opened the cluster since. The ownership record does not show such an opening, so only the server can
 // report it.
-//
-//holdfast:suite testacc-long
 func TestAccFailedCreationOfFile(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	tf := newWorkdir(s)

@@ -30,9 +30,8 @@ import (
 // TestAccSideDisk disables and re-enables side-disk failover in a cluster that holds data. Nodes restart one at a time,
 // no data is lost, the user never has to set prev_path, and the plan after every apply is empty. As root, the test uses
 // separate loop devices.
-//
-//holdfast:suite testacc-long
 func TestAccSideDisk(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	const keys = 64
@@ -126,9 +125,8 @@ func TestAccSideDisk(t *testing.T) {
 
 // TestAccAmongStores uses two stores per node, with one partition each, whose logs fail over to each other. It disables
 // and re-enables failover without specifying any paths.
-//
-//holdfast:suite testacc-long
 func TestAccAmongStores(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	const stores = `stores = [{ disk = { size_gb = 1 }, attrs = ["fast"] }, { disk = { size_gb = 2 } }]`

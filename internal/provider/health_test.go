@@ -21,9 +21,8 @@ import (
 )
 
 // TestAccDriftCheck runs examples/drift-check against a healthy cluster, a hung engine, and failing backups.
-//
-//holdfast:suite testacc-long
 func TestAccDriftCheck(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0) // as root, the built provider uses loop devices
 	tf := newWorkdir(s)

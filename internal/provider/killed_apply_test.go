@@ -35,7 +35,7 @@ func newWorkdir(s *site) *workdir {
 	s.t.Helper()
 	bin := filepath.Dir(os.Getenv("HOLDFAST_BINARY"))
 	if _, err := os.Stat(filepath.Join(bin, "terraform-provider-holdfast")); err != nil {
-		s.t.Fatalf("the provider is not in the directory of HOLDFAST_BINARY (%v): `make testacc` builds both", err)
+		s.t.Fatalf("the provider is not in the directory of HOLDFAST_BINARY (%v): make build builds both", err)
 	}
 	dir, err := os.MkdirTemp(run, "work-") //nolint:usetesting // as newSite
 	if err != nil {
@@ -249,9 +249,8 @@ func (tf *workdir) killOrphansAtCleanup(group int) {
 
 // TestAccKilledApply kills Terraform at various points while it creates, updates and destroys a cluster. Each following
 // command resumes the work on the same cluster, and nothing is left at the end.
-//
-//holdfast:suite testacc-long
 func TestAccKilledApply(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0) // as root, the built provider uses loop devices
 	tf := newWorkdir(s)

@@ -18,9 +18,8 @@ import (
 
 // TestAccKilled kills engines and agents. Acknowledged writes survive, an engine restarts automatically, the next apply
 // restarts an agent, and an election causes no drift.
-//
-//holdfast:suite testacc-long
 func TestAccKilled(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, true)
 	cfg := s.config("")

@@ -46,9 +46,8 @@ data "holdfast_stores" "s" {
 
 // TestAccLife covers the lifecycle of a cluster on loop devices: create, read, write, update in place, and destroy
 // without leftovers.
-//
-//holdfast:suite testacc-long
 func TestAccLife(t *testing.T) {
+	variation(t)
 	if os.Geteuid() != 0 {
 		t.Skip("requires root for loop devices; TestAccLifePlain covers plain directories")
 	}
@@ -56,8 +55,6 @@ func TestAccLife(t *testing.T) {
 }
 
 // TestAccLifePlain covers the same lifecycle on plain directories, which need no root.
-//
-//holdfast:suite testacc-short
 func TestAccLifePlain(t *testing.T) {
 	life(t, newSite(t, true))
 }

@@ -18,13 +18,9 @@ import (
 
 // TestAccLostDisk deletes a node's data disk under write load. The next apply creates a blank disk and finishes once
 // the new server is a full member, after which the cluster tolerates another failure. A server must be unresponsive for
-// some time before it is replaced, so the test runs only if HOLDFAST_LONG is set.
-//
-//holdfast:suite testacc-long
+// some time before it is replaced, so the test takes more than a minute.
 func TestAccLostDisk(t *testing.T) {
-	if os.Getenv("HOLDFAST_LONG") == "" {
-		t.Skip("HOLDFAST_LONG is not set: it takes more than a minute")
-	}
+	variation(t)
 	if os.Geteuid() != 0 {
 		t.Skip("requires root for loop devices")
 	}

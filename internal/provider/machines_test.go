@@ -57,9 +57,7 @@ resource "holdfast_cluster" "c" {
 
 func newMachines(t *testing.T) *farm {
 	t.Helper()
-	if os.Getenv("TF_ACC") == "" {
-		t.Skip("TF_ACC is not set: `make testacc` runs this")
-	}
+	needAcceptance(t)
 	return newFarm(t)
 }
 
@@ -188,9 +186,8 @@ resource "holdfast_cluster" "c" {
 
 // TestAccDrifted checks that an agent's pending operations appear in the plan and that an apply performs them. It also
 // covers a node that does not respond and a reinstalled machine.
-//
-//holdfast:suite testacc-long
 func TestAccDrifted(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	f := newMachines(t)
 	grow := agentapi.Operation{Part: agentapi.PartDisks, Field: "stores.0", Text: "grow the ext4 of /dev/nvme1n1 from 10G to 12G"}
@@ -251,9 +248,8 @@ func TestAccDrifted(t *testing.T) {
 
 // TestAccMachinesFail checks that a failed apply records the actual state, so that the next plan shows the remaining
 // work.
-//
-//holdfast:suite testacc-long
 func TestAccMachinesFail(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	f := newMachines(t)
 	fail := func(err error) func() {
@@ -330,9 +326,8 @@ func TestAccMachinesFail(t *testing.T) {
 
 // TestAccCreateFailsOnceOpen uses agents that cannot keep a cluster closed, so clients may have written before the creation
 // failed. The cluster is not tainted, and the next apply adopts it.
-//
-//holdfast:suite testacc-long
 func TestAccCreateFailsOnceOpen(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	f := newMachines(t)
 	var id string
@@ -360,9 +355,8 @@ func TestAccCreateFailsOnceOpen(t *testing.T) {
 }
 
 // TestAccCreateFailsOnMachines: a creation that fails before any agent responds is an error, and the next apply replaces it.
-//
-//holdfast:suite testacc-long
 func TestAccCreateFailsOnMachines(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	f := newMachines(t)
 	ends := func(err error) func() {
@@ -592,9 +586,8 @@ func seenIn(dir, text string) error {
 
 // TestAccMachinesInTheWay checks that the plan of a new cluster reports definite problems as errors and inconclusive
 // checks as warnings.
-//
-//holdfast:suite testacc-long
 func TestAccMachinesInTheWay(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	f := newMachines(t)
 	node := func(name string, err error) error { return fmt.Errorf("node %s: %w", name, err) }
@@ -671,9 +664,8 @@ func TestAccExampleSSH(t *testing.T) {
 
 // TestAccKeyOfTheSameApply creates the SSH key in the same apply as the cluster, so the plan cannot reach any machine.
 // The first plan reports nothing about the machines, and later plans keep the prior state.
-//
-//holdfast:suite testacc-long
 func TestAccKeyOfTheSameApply(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	f := newMachines(t)
 	config := func(key string) string {

@@ -47,9 +47,8 @@ const (
 
 // TestAccTwoStates checks that a cluster owned by one state is protected from other states. A second state adopts it
 // only after a plan that announces the adoption, and the first state can then no longer destroy it.
-//
-//holdfast:suite testacc-long
 func TestAccTwoStates(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0) // as root, the built provider uses loop devices
 	first, second := newWorkdir(s), newWorkdir(s)
@@ -83,9 +82,8 @@ func TestAccTwoStates(t *testing.T) {
 
 // TestAccReplaced checks that a replacement with create_before_destroy, which finds the old cluster at its location, is
 // refused and destroys nothing. Later plans still apply. A replacement that destroys first creates a new cluster.
-//
-//holdfast:suite testacc-long
 func TestAccReplaced(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	tf := newWorkdir(s)
@@ -125,9 +123,8 @@ func TestAccReplaced(t *testing.T) {
 
 // TestAccOnePlace configures two clusters in one directory. One is created, and the other fails and leaves nothing in
 // the state.
-//
-//holdfast:suite testacc-long
 func TestAccOnePlace(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	tf := newWorkdir(s)

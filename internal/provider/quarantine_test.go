@@ -13,9 +13,8 @@ import (
 )
 
 // TestAccQuarantinedStore follows the remedy that a plan names for the second of a node's two stores.
-//
-//holdfast:suite testacc-long
 func TestAccQuarantinedStore(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	const stores = `stores = [{ disk = { size_gb = 1 } }, { disk = { size_gb = 1 } }]`
 	s := newSite(t, os.Geteuid() != 0)

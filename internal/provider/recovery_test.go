@@ -286,13 +286,9 @@ resource "holdfast_acl_token" "admin" {
 }
 
 // TestAccKilledRecovery repeats a recovery once for each of its steps, and kills the first apply there.
-//
-//holdfast:suite testkilled-local
 func TestAccKilledRecovery(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
-	if os.Getenv("HOLDFAST_TEST_KILLED") == "" {
-		t.Skip("`make testkilled` runs this: it takes minutes")
-	}
 	d := newDisaster(t, threeNodes, nil)
 	old := d.awaitBackups(3)
 	d.configure(fmt.Sprintf(`restore_from = "file://%s"`, d.backups))

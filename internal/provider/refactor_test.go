@@ -32,9 +32,8 @@ var (
 //  2. No state, plan or output contains a secret.
 //
 // It fails at rule 2 if a prefix's refresh copies every value.
-//
-//holdfast:suite testrefactor
 func TestAccRefactor(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	platform := newWorkdir(s)

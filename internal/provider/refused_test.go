@@ -74,9 +74,8 @@ resource "holdfast_kv" "k" {
 }
 
 // TestAccCreateRefused tries to create clusters where that is impossible, and checks that nothing is left behind.
-//
-//holdfast:suite testacc-long
 func TestAccCreateRefused(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, true)
 	own := filepath.Join(s.dir, "thesis.txt")
@@ -130,9 +129,8 @@ func TestAccCreateRefused(t *testing.T) {
 
 // TestAccBrokenNode breaks one node in ways that an apply must not fix by starting it with an empty store. The other
 // nodes keep serving, and an apply restores the node once the cause is removed.
-//
-//holdfast:suite testacc-long
 func TestAccBrokenNode(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, true)
 	cfg := s.config("")

@@ -16,9 +16,8 @@ import (
 
 // TestAccRestoreFrom creates clusters from snapshots. The plan refuses a damaged snapshot, an incompatible snapshot
 // fails the creation, and a killed apply is resumed.
-//
-//holdfast:suite testacc-long
 func TestAccRestoreFrom(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	s := newSite(t, os.Geteuid() != 0)
 	tf := newWorkdir(s)

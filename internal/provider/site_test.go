@@ -20,6 +20,7 @@ import (
 
 	terraformprovider "github.com/hashicorp/terraform-plugin-framework/provider"
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
+	"github.com/hashicorp/terraform-plugin-testing/helper/resource"
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -29,6 +30,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/local"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider/protocol"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -44,7 +46,7 @@ const sitePrefix = "site-"
 
 func TestMain(m *testing.M) {
 	debug.SetGCPercent(400) // as in main.go: the provider runs in this process
-	if os.Getenv("TF_ACC") == "" {
+	if !tier.Has(tier.Programs) {
 		os.Exit(m.Run())
 	}
 	code, err := accept(m)
@@ -57,7 +59,10 @@ func TestMain(m *testing.M) {
 
 func accept(m *testing.M) (int, error) {
 	if os.Getenv("HOLDFAST_BINARY") == "" {
-		return 1, errors.New("HOLDFAST_BINARY is not set: run them by `make testacc`, which builds what they need")
+		return 1, errors.New("HOLDFAST_BINARY is not set: use make test-long SUITE=acceptance, which builds what they need")
+	}
+	if err := os.Setenv(resource.EnvTfAcc, "1"); err != nil {
+		return 1, err
 	}
 	if err := sweep(runsDir); err != nil {
 		return 1, fmt.Errorf("clear what a killed run left in %s: %w", runsDir, err)
@@ -148,9 +153,7 @@ type site struct {
 // directories instead of loop devices even as root.
 func newSite(t *testing.T, plain bool) *site {
 	t.Helper()
-	if os.Getenv("TF_ACC") == "" {
-		t.Skip("TF_ACC is not set: `make testacc` runs this")
-	}
+	needAcceptance(t)
 	dir, err := os.MkdirTemp(run, sitePrefix) //nolint:usetesting // the leftovers of a killed run must be under run
 	if err != nil {
 		t.Fatal(err)

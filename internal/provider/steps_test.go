@@ -93,13 +93,9 @@ func (tf *workdir) testSavedPlans() {
 // TestAccKilledSteps changes a cluster under write load, and kills each apply at the first planned step that has not
 // been interrupted yet. In rotation, it also kills the agent or the engine of that step's node. The next apply resumes
 // the work. Requests to a killed engine may have an unknown outcome, but no write is lost or refused.
-//
-//holdfast:suite testkilled-local
 func TestAccKilledSteps(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
-	if os.Getenv("HOLDFAST_TEST_KILLED") == "" {
-		t.Skip("`make testkilled` runs this: it takes minutes")
-	}
 	tf, stop := newChanging(t)
 	tf.killed = true
 	killed := map[string]bool{}
@@ -142,9 +138,8 @@ func TestAccKilledSteps(t *testing.T) {
 }
 
 // The leader's engine keeps running without its agent. One apply replaces that server, and another removes the next one.
-//
-//holdfast:suite testacc-long
 func TestAccLeaderWithoutAgentLeaves(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	tf := newWorkdir(newSite(t, os.Geteuid() != 0))
 	tf.configure("")

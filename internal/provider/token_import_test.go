@@ -11,9 +11,8 @@ import (
 )
 
 // TestAccTokenAfterLostState follows the advice for a token whose secret already exists.
-//
-//holdfast:suite testacc-long
 func TestAccTokenAfterLostState(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	tf := newWorkdir(newSite(t, os.Geteuid() != 0))
 	tf.configureNodes("nodes = { a = {} }", `settings = { "acl.enabled" = "true" }`)

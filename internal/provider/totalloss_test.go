@@ -17,10 +17,9 @@ import (
 )
 
 // TestAccTotalLoss deletes the processes and disks of a protected cluster. Without restore_from an apply fails. With it,
-// an apply that is killed and run again restores the cluster under its ID. `make testkilled` kills it at each step.
-//
-//holdfast:suite testkilled-local
+// an apply that is killed and run again restores the cluster under its ID. It is then killed at each step.
 func TestAccTotalLoss(t *testing.T) {
+	skipIfShort(t)
 	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("disks that can be taken away need root")
@@ -65,25 +64,23 @@ func TestAccTotalLoss(t *testing.T) {
 	c.configured(restoring)
 	recovered("the loss of the data disk")
 
-	if os.Getenv("HOLDFAST_TEST_KILLED") != "" {
+	lose()
+	if err := os.Remove(c.progress); err != nil {
+		t.Fatal(err)
+	}
+	recovered("the loss of the directory")
+	progress, err := os.ReadFile(c.progress)
+	if err != nil {
+		t.Fatal(err)
+	}
+	lines := slices.Collect(strings.Lines(string(progress)))
+	for _, line := range sample.Draw(sample.Read(t), 3, lines) {
+		_, step, _ := strings.Cut(strings.TrimSpace(line), "acc: ")
+		step = step[:strings.IndexFunc(step+"0", unicode.IsDigit)] // numbers differ between runs
 		lose()
-		if err := os.Remove(c.progress); err != nil {
-			t.Fatal(err)
-		}
-		recovered("the loss of the directory")
-		progress, err := os.ReadFile(c.progress)
-		if err != nil {
-			t.Fatal(err)
-		}
-		lines := slices.Collect(strings.Lines(string(progress)))
-		for _, line := range sample.Draw(sample.Read(t), 3, lines) {
-			_, step, _ := strings.Cut(strings.TrimSpace(line), "acc: ")
-			step = step[:strings.IndexFunc(step+"0", unicode.IsDigit)] // numbers differ between runs
-			lose()
-			c.killAt(step, true, "apply", "-auto-approve")
-			recovered("a kill at " + step)
-			t.Log("killed at:", step)
-		}
+		c.killAt(step, true, "apply", "-auto-approve")
+		recovered("a kill at " + step)
+		t.Log("killed at:", step)
 	}
 
 	c.requireOutput(c.must(1, "destroy", "-auto-approve"), "The cluster is protected")

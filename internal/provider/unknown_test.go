@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // TestUnknownValues makes each part of an edited configuration unknown in turn. No refusal may appear, one that does not
@@ -51,7 +53,7 @@ func TestUnknownValues(t *testing.T) {
 			t.Fatalf("%s: refusals: %q, want %q", edit.name, refused, edit.refusal)
 		}
 		for _, at := range c.configurable(config, edit.omitted) {
-			if testing.Short() && !at.LastStep().Equal(tftypes.AttributeName("instance_id")) {
+			if !tier.Has(tier.Long) && !at.LastStep().Equal(tftypes.AttributeName("instance_id")) {
 				continue
 			}
 			first := c.planFor(unknownAt(config, at))

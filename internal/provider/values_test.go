@@ -27,6 +27,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider/protocol"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // TestValues sets every attribute to the values that a variable may supply: null, unknown, fractions, out-of-range
@@ -223,7 +224,7 @@ func parts(object tftypes.Value) (all map[string]tftypes.Value) {
 func (v *values) attribute(name string, kind tftypes.Type, a *tfprotov6.SchemaAttribute, at *tftypes.AttributePath, now tftypes.Value, in func(tftypes.Value) tftypes.Value) {
 	is := a.ValueType()
 	if where := name + " " + place(at); !v.done[where] {
-		omit := testing.Short() && len(v.done)%5 != 0 // the short form tries every fifth attribute
+		omit := !tier.Has(tier.Long) && len(v.done)%5 != 0 // the short form tries every fifth attribute
 		v.done[where] = omit || v.values(name, kind, a, at, is, in)
 	}
 	if a.NestedType == nil {

@@ -23,9 +23,8 @@ import (
 // kind of damage, and each column is a command. A cell is empty if the command succeeds. Otherwise it holds text from
 // the error, which names a command that works. A refused command changes nothing, so the commands run in sequence on
 // one cluster, and a command that an error recommends runs after that error.
-//
-//holdfast:suite testacc-long
 func TestAccWayOut(t *testing.T) {
+	variation(t)
 	t.Parallel()
 	if os.Geteuid() != 0 {
 		t.Skip("requires root for removable disks")

@@ -25,7 +25,7 @@ import (
 var errFailed = errors.New("failed")
 
 // errNoDisks is returned without root, because there are no file systems to freeze.
-var errNoDisks = errors.New("stalls need root, for disks of their own and to freeze them: run `sudo make bench-stall`")
+var errNoDisks = errors.New("stalls need root, for disks of their own and to freeze them: run `sudo make bench BENCH=stall`")
 
 // measureStalls runs the scenarios, one system at a time and each on new disks.
 func measureStalls(ctx context.Context, o options) (*stallReport, error) {

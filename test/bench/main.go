@@ -2,10 +2,9 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Command bench measures a three-node cluster on the local machine and compares it with the bare disk, with a minimal
-// program that only sends and syncs, and with etcd if -peers is set. It has three other modes:
+// program that only sends and syncs, and with etcd if -peers is set. It has two other modes:
 //
 //   - -scenario measures client latency while disks hang, compared with etcd and with the engine without failover.
-//   - -growth compares a large job on one node with a tenth of that job.
 //   - -topology measures servers in different zones or regions, with TLS.
 //
 // As root, each node gets its own ext4 file system on a loop device. Otherwise it gets a directory. As root, everything
@@ -53,8 +52,7 @@ type options struct {
 	rounds      int
 	json        bool
 	diskSize    int64
-	scenarios   []scenario // stall scenarios
-	growths     []growth   // if both are empty, throughput and latency are measured
+	scenarios   []scenario // without stall scenarios, throughput and latency are measured
 	rate        float64
 	clients     int
 	systems     []string // systems to run in the scenarios
@@ -129,8 +127,6 @@ func run(ctx context.Context, args []string) error {
 		report, err = measureTopology(ctx, o)
 	case len(o.scenarios) > 0:
 		report, err = measureStalls(ctx, o)
-	case len(o.growths) > 0:
-		report, err = measureGrowth(ctx, o)
 	default:
 		report, err = measure(ctx, o)
 	}
@@ -166,7 +162,6 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	f.BoolVar(&o.json, "json", false, "print JSON")
 	stalls := f.String("scenario", "", "measure stalls instead: `names` of scenarios with commas, or all; see -list")
 	systems := f.String("systems", "all", "the scenarios' systems: comma-separated `names` of "+strings.Join(stallSystems, ", "))
-	grows := f.String("growth", "", "measure instead how one node scales: `names` of keys, values, connections and log with commas, or all")
 	list := f.Bool("list", false, "list the scenarios and rows, and exit")
 	brief := f.Bool("short", false, "the scenarios' short form, each below a minute for a system")
 	margin := f.Duration("margin", 0, "time of load before the first stall and after the last; 0 keeps each scenario's own")
@@ -201,9 +196,6 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	if o.systems, err = choose("-systems", *systems, stallSystems, func(s string) string { return s }); err != nil {
 		return o, err
 	}
-	if o.growths, err = chosenGrowths(*grows); err != nil {
-		return o, err
-	}
 	if o.writers, err = numbers("-writers", *writers); err != nil {
 		return o, err
 	}
@@ -213,10 +205,8 @@ func parse(args []string, errOut io.Writer) (options, error) {
 	switch {
 	case o.target != "all" && o.target != "leader":
 		return o, fmt.Errorf("-target %s: use all or leader", o.target)
-	case len(o.growths) > 0 && (o.peers || len(o.scenarios) > 0):
-		return o, errors.New("-growth measures a single node: omit -peers and -scenario")
-	case len(o.topology.rows) > 0 && len(o.growths)+len(o.scenarios) > 0:
-		return o, errors.New("-topology and -rows cannot be combined with -growth or -scenario")
+	case len(o.topology.rows) > 0 && len(o.scenarios) > 0:
+		return o, errors.New("-topology and -rows cannot be combined with -scenario")
 	case o.rounds < 1 || o.runs < 1:
 		return o, fmt.Errorf("-rounds %d, -runs %d: use 1 or more", o.rounds, o.runs)
 	case o.duration <= 0 || o.warmup < 0:

@@ -7,16 +7,14 @@ import (
 	"os"
 	"os/exec"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // TestVault runs Vault's storage backend tests against two nodes, using Vault's Consul backend and a token with only
-// the permissions that Vault needs. The build is large, so the test runs only with "make testvault".
-//
-//holdfast:suite testvault
+// the permissions that Vault needs. The build is large, so the test runs only in the release tier.
 func TestVault(t *testing.T) {
-	if os.Getenv("HOLDFAST_TEST_VAULT") == "" {
-		t.Skip("HOLDFAST_TEST_VAULT is not set: make testvault runs this")
-	}
+	tier.Need(t, tier.Long)
 	c := start(t)
 	token := only(t, c, `key_prefix "vault/" { policy = "write" } session_prefix "" { policy = "write" }`)
 	cmd := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "-count=1", "-v", ".")

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // meteredDisks reports large disks with little free space, and counts what the data disks' logs receive.
@@ -74,7 +75,7 @@ func TestBacklogExceedsDataDisk(t *testing.T) {
 		backend string
 		kill    bool
 	}{{1, "wal", true}, {3, "wal", false}, {3, "wal", true}, {3, "boltdb", false}, {3, "boltdb", true}}
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		cases = cases[:1]
 	}
 	for _, tc := range cases {

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // pileUpWrites sends a write to every server once per second, without waiting for earlier ones, until stop is called.
@@ -64,9 +65,7 @@ func goroutinesWith(t *testing.T, label string) (count int, stacks string) {
 // It fails if health.Stall.Exits ignores that the others need the server, or that they have only just recovered, and without
 // the limit of Replica.WaitFor.
 func TestAllServersBlocked(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: sim.TestKept has a shorter stall of all servers")
-	}
+	tier.Need(t, tier.Long) // sim.TestKept has a shorter stall of all servers
 	t.Parallel()
 	pprof.Do(t.Context(), pprof.Labels("test", t.Name()), func(context.Context) { virtual.Test(t, blockAllServers) })
 }

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // A harm corrupts a file in place, at or around an offset.
@@ -261,7 +262,7 @@ func TestCorruptFile(t *testing.T) {
 		for j, when := range []string{"running", "stopped"} {
 			for k, how := range []string{"flipped", "zeroed", "truncated"} {
 				name := file.name + "/" + when + "/" + how
-				if testing.Short() && !slices.Contains(short, name) {
+				if !tier.Has(tier.Long) && !slices.Contains(short, name) {
 					continue
 				}
 				role, backend := []string{"leader", "follower"}[(i+j+k)%2], cmp.Or(file.backend, []string{"wal", "boltdb"}[(j+k/2)%2])
@@ -694,7 +695,7 @@ func TestMissingOrUnreadableFile(t *testing.T) {
 		for _, fault := range []string{"deleted/running", "deleted/stopped", "unreadable/running", "unreadable/stopped"} {
 			how, when, _ := strings.Cut(fault, "/")
 			switch {
-			case testing.Short() && (file != lineageFile || fault != "deleted/stopped"):
+			case !tier.Has(tier.Long) && (file != lineageFile || fault != "deleted/stopped"):
 			case how == "deleted" && file.name == "snapshot checksum": // earlier releases wrote none
 			case when == "stopped" && file == identityFile: // it needs an operator
 			default:

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // TestFailoverTime measures the write outage at every surviving server, from the loss of the leader to the first
@@ -27,7 +28,7 @@ func TestFailoverTime(t *testing.T) {
 	}{"killed": {3, true}, "silent": {3, false}, "five servers": {5, false}} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			if testing.Short() && tc.servers > 3 {
+			if !tier.Has(tier.Long) && tc.servers > 3 {
 				t.Skip("long form only")
 			}
 			virtual.Test(t, func(t *testing.T) {

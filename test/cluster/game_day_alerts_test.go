@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // gameDayAlerts has the labels of all alerts that an incident fires within a quarter of an hour. The other incidents fire none.
@@ -101,13 +102,9 @@ func (r recording) input() (all []map[string]string) {
 
 // TestGameDayAlerts records the metrics after each incident in virtual time, and has Prometheus's promtool evaluate the example
 // rules over them.
-//
-//holdfast:suite monitoring
 func TestGameDayAlerts(t *testing.T) {
 	t.Parallel()
-	if os.Getenv("PROMTOOL") == "" {
-		t.Skip("PROMTOOL is not set: make monitoring builds one and runs this")
-	}
+	tier.Need(t, tier.Programs, tier.Long)
 	for name := range gameDayAlerts {
 		if gameDayIncidents[name] == nil {
 			t.Errorf("there is no incident %q", name)
@@ -158,8 +155,6 @@ func (c *Cluster) listenPending(name string) endpoint {
 }
 
 // TestAlertsWithoutACluster fails if a server that has no cluster yet omits health.available, as a client node does.
-//
-//holdfast:suite monitoring
 func TestAlertsWithoutACluster(t *testing.T) {
 	t.Parallel()
 	r := recording{}
@@ -175,7 +170,7 @@ func TestAlertsWithoutACluster(t *testing.T) {
 			}
 		}
 	})
-	if os.Getenv("PROMTOOL") != "" {
+	if tier.Has(tier.Programs) && tier.Has(tier.Long) {
 		expectAlerts(t, r, []string{`alertname="HoldfastNoLeader"`, `alertname="HoldfastFinding",kind="joining"`})
 	}
 }
@@ -201,7 +196,7 @@ func expectAlerts(t *testing.T, r recording, alerts []string) {
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	if out, err := exec.CommandContext(t.Context(), os.Getenv("PROMTOOL"), "test", "rules", file).CombinedOutput(); err != nil {
+	if out, err := exec.CommandContext(t.Context(), "promtool", "test", "rules", file).CombinedOutput(); err != nil {
 		t.Errorf("%v\n%s\n%s", err, out, text)
 	}
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // keyViewCluster returns a cluster with TLS and default deny, a client node, and the accessor of appToken.
@@ -83,9 +84,7 @@ func TestKeyViewsRespondLikeAServer(t *testing.T) {
 
 // Watches of keys continue across the loss of each server, a restore and an outage, and end with their token.
 func TestKeyViews(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it restarts every server twice")
-	}
+	tier.Need(t, tier.Long) // it restarts every server twice
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		const key, prefix = "/v1/kv/app/k?raw&token=" + appToken, "/v1/kv/app/?recurse&token=" + appToken
@@ -218,9 +217,7 @@ func TestCutOffIdleWatchFailsInTime(t *testing.T) {
 
 // The holder of a lock learns of a silent partition within 10 seconds, whenever its wait ends and the node has last sent a ping.
 func TestCutOffWatchesFailInTime(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it starts eleven client nodes")
-	}
+	tier.Need(t, tier.Long) // it starts eleven client nodes
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Configure: func(cfg *node.Config) { cfg.Gossip = &node.Gossip{} }})

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -203,7 +204,7 @@ func TestStagedUndoUnderFaults(t *testing.T) {
 			{name: "an election behind a follower", strike: killLeaderOfUndo, follower: true},
 			{name: "stalled data disks", strike: stallDisksOfUndo},
 		}
-		if testing.Short() {
+		if !tier.Has(tier.Long) {
 			faults = faults[:2]
 		}
 		for i, fault := range faults {
@@ -275,9 +276,7 @@ func (s *undoSite) awaitSnapshot(name string) {
 // The client sends the parts, as from a backup, so the undo outlives every server. Two servers read the stage from their own
 // snapshots, and the third from the leader's.
 func TestStagedUndoSurvivesRestarts(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it restarts every server")
-	}
+	tier.Need(t, tier.Long) // it restarts every server
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		s := newUndoSite(t, frequentSnapshots)

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // A listModel is random keys with the rules of appToken. It lists them without any code of the product.
@@ -143,7 +144,7 @@ func namesOfPages(t *testing.T, c *Cluster, at *node.Node, path string) (names [
 func TestListPathsAgree(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(8)
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		seeds = 2
 	}
 	for seed := range seeds {

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-var stallTime = flag.Duration("stall", time.Minute, "virtual duration of TestAllDataDisksStall; the long form is 1h")
+var stallTime = flag.Duration("stall", time.Minute, "virtual duration of TestAllDataDisksStall; make test-long passes 1h")
 
 // exited returns why a node has failed, or nil while it runs.
 func (c *Cluster) exited(name string) error {

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 var refillSeeds = flag.Uint64("refill-seeds", 12, "the number of cases of TestRandomDamageIsRefilled")
@@ -123,7 +124,7 @@ func (c *Cluster) killTogether(stalled ...string) {
 func TestRandomDamageIsRefilled(t *testing.T) {
 	t.Parallel()
 	seeds := *refillSeeds
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		seeds = 1
 	}
 	for seed := range seeds {
@@ -210,9 +211,7 @@ func (c *Cluster) harmWholeFile(name string, random *rand.Rand) {
 
 // TestRefillAcrossPartitions has two servers that each wait for a partition that is intact on the other.
 func TestRefillAcrossPartitions(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the short tier has one case of TestRandomDamageIsRefilled")
-	}
+	tier.Need(t, tier.Long) // one case of TestRandomDamageIsRefilled runs without it
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Stores: 2, Configure: func(cfg *node.Config) {
@@ -236,9 +235,7 @@ func TestRefillAcrossPartitions(t *testing.T) {
 }
 
 func TestRefillWithTLS(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the short tier has one case of TestRandomDamageIsRefilled")
-	}
+	tier.Need(t, tier.Long) // one case of TestRandomDamageIsRefilled runs without it
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, _, _ := secureCluster(t, func(*node.Config) {})
@@ -295,9 +292,7 @@ func TestRefillNeedsTheSameLineage(t *testing.T) {
 
 // TestProcedureAfterRefusedRepair follows the error of two servers that have lost the ends of their logs.
 func TestProcedureAfterRefusedRepair(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the short tier has one case of TestRandomDamageIsRefilled")
-	}
+	tier.Need(t, tier.Long) // one case of TestRandomDamageIsRefilled runs without it
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
@@ -331,9 +326,7 @@ func TestProcedureAfterRefusedRepair(t *testing.T) {
 
 // TestRefillWhileDisabled follows the error of servers that may not repair themselves, and have no leader to change that.
 func TestRefillWhileDisabled(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the short tier has one case of TestRandomDamageIsRefilled")
-	}
+	tier.Need(t, tier.Long) // one case of TestRandomDamageIsRefilled runs without it
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
@@ -359,9 +352,7 @@ func TestRefillWhileDisabled(t *testing.T) {
 
 // TestRefillFromNewerSnapshot repairs a server whose whole log the only other one has compacted, in a later term.
 func TestRefillFromNewerSnapshot(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the short tier has one case of TestRandomDamageIsRefilled")
-	}
+	tier.Need(t, tier.Long) // one case of TestRandomDamageIsRefilled runs without it
 	t.Parallel()
 	for _, backend := range []string{"wal", "boltdb"} {
 		t.Run(backend, func(t *testing.T) {
@@ -386,9 +377,7 @@ func TestRefillFromNewerSnapshot(t *testing.T) {
 
 // TestRefillKeepsTheJournal damages the last entry on a data disk that has missed an election.
 func TestRefillKeepsTheJournal(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the short tier has one case of TestRandomDamageIsRefilled")
-	}
+	tier.Need(t, tier.Long) // one case of TestRandomDamageIsRefilled runs without it
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Side: true})
@@ -408,9 +397,7 @@ func TestRefillKeepsTheJournal(t *testing.T) {
 // TestRefillOnASlowFullDisk copies local entries for longer than a supplier waits for a request, and fits only in place of
 // earlier evidence.
 func TestRefillOnASlowFullDisk(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the short tier has one case of TestRandomDamageIsRefilled")
-	}
+	tier.Need(t, tier.Long) // one case of TestRandomDamageIsRefilled runs without it
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		opts, free := small(Options{})

@@ -29,8 +29,6 @@ import (
 var updateGolden = flag.Bool("update", false, "rewrite golden files")
 
 // TestRouteResponses records the status and the error of every route for each kind of backend.
-//
-//holdfast:suite generate
 func TestRouteResponses(t *testing.T) {
 	t.Parallel()
 	configure := func(cfg *node.Config) {

@@ -6,8 +6,8 @@ package cluster
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"sync"
@@ -23,11 +23,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
 
+var rolls = flag.Int("rolls", 1, "how often TestRollingRestarts restarts every server")
+
 // TestRollingRestarts restarts the servers one at a time while clients write and read. No request may fail, and the
-// history must be linearizable. HOLDFAST_ROLLS sets the number of rounds (default 1).
+// history must be linearizable.
 func TestRollingRestarts(t *testing.T) {
 	t.Parallel() // in real time: it uses the default transport of the Go client
-	rolls, _ := strconv.Atoi(os.Getenv("HOLDFAST_ROLLS"))
 	addresses := map[string]string{}
 	for i, port := range freeport.GetN(t, 3) {
 		addresses[string(rune('a'+i))] = fmt.Sprintf("127.0.0.1:%d", port)
@@ -75,7 +76,7 @@ func TestRollingRestarts(t *testing.T) {
 			}, i, stop)
 		})
 	}
-	for range max(rolls, 1) {
+	for range *rolls {
 		for _, name := range c.Names() {
 			c.Stop(name)
 			c.Start(name)

@@ -12,14 +12,13 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // Small writes rewrite a large state only once they add up, or at a configured threshold. The test fails if the compactor
 // does not set raft's threshold.
 func TestSnapshotsFollowBytes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("too slow for -short: it writes 10,000 log entries")
-	}
+	tier.Need(t, tier.Long) // it writes 10,000 log entries
 	t.Parallel()
 	InVirtualTime(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 1})

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // A wan is a cluster with TLS and the default timing, whose servers are in different regions. Cuts drop packets silently.
@@ -88,7 +89,7 @@ func (w *wan) lead(name string) {
 
 // ifShort returns short with -short, and otherwise long.
 func ifShort[T any](short, long T) T {
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		return short
 	}
 	return long

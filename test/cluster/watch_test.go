@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/watchcheck"
 )
 
@@ -26,7 +27,7 @@ var watchSeed = flag.Uint64("watch-seed", 1, "the first seed of TestWatches")
 func TestWatches(t *testing.T) {
 	t.Parallel()
 	runs := []watchcheck.Config{{Steps: 6}}
-	if !testing.Short() {
+	if tier.Has(tier.Long) {
 		runs = []watchcheck.Config{{Steps: 100, Deletions: 80_000}, {Steps: 100}}
 	}
 	for i, cfg := range runs {
@@ -41,7 +42,7 @@ func TestWatches(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				if paths := report.Unaffected(); len(paths) > 0 && !testing.Short() {
+				if paths := report.Unaffected(); len(paths) > 0 && tier.Has(tier.Long) {
 					t.Errorf("no change has affected %q: add one to test/watchcheck", paths)
 				}
 			})
@@ -71,7 +72,7 @@ func watchedNodes(t *testing.T) []watchcheck.Node {
 		{Name: "a client node", URL: "http://" + web.HTTPAddr(), Client: client},
 		{Name: "the leader", URL: "http://" + c.Node(c.Leader("default")).HTTPAddr(), Client: client},
 	}
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		return nodes[1:2]
 	}
 	// After 30 to 120 s, the client node moves to the server that it prefers. That server does not remember the responses of the

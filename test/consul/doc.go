@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package consul tests Holdfast together with Consul, and with programs that are written for Consul: Nomad, HAProxy and
-// unbound. All of them run on loopback. "make testconsul" runs the tests; other targets skip them.
+// unbound. All of them run on loopback. "make test-long SUITE=consul" runs the tests.
 //
 // # Services and checks
 //

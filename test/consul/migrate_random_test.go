@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && programs
 
 package consul
 
@@ -15,6 +15,7 @@ import (
 	"encoding/base64"
 	"encoding/json"
 	"encoding/pem"
+	"flag"
 	"fmt"
 	"maps"
 	"math/rand/v2"
@@ -253,12 +254,13 @@ type migrationReport struct {
 	Unsupported, Deleted, Kept reportItems
 }
 
+var migrateSeeds = flag.Int("migrate-seeds", 3, "number of seeds of TestMigrateRandomData")
+
 // TestMigrateRandomData migrates random data to Holdfast and back. Consul loses only what was deleted in Holdfast, and the dry run
-// names exactly that. HOLDFAST_TEST_MIGRATE_SEEDS sets the number of seeds.
+// names exactly that.
 func TestMigrateRandomData(t *testing.T) {
 	t.Parallel()
-	seeds, _ := strconv.Atoi(os.Getenv("HOLDFAST_TEST_MIGRATE_SEEDS"))
-	for seed := range cmp.Or(seeds, 3) {
+	for seed := range *migrateSeeds {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) { roundTrip(t, rand.New(rand.NewPCG(uint64(seed), 0))) })
 	}
 }

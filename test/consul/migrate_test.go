@@ -1,14 +1,14 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && programs
 
 package consul
 
 import (
 	"bytes"
-	"cmp"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"net/http"
 	"os"
@@ -298,10 +298,11 @@ func (app *application) write(t *testing.T, s *server, keys int) (stop func() fl
 	return stop
 }
 
+var migrateKeys = flag.Int("migrate-keys", migrationKeys, "number of keys of TestMigrate")
+
 // TestMigrate is not parallel, because it reports how long writes are paused.
 func TestMigrate(t *testing.T) {
-	keys, _ := strconv.Atoi(os.Getenv("HOLDFAST_TEST_MIGRATE_KEYS"))
-	keys = cmp.Or(keys, migrationKeys)
+	keys := *migrateKeys
 	consul, consulFlags := startConsulTLS(t)
 	holdfast, holdfastFlags := startHoldfastTLS(t)
 	app, dir := fill(t, consul, keys), t.TempDir()

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && programs
 
 package consul
 
@@ -13,20 +13,19 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
-// program returns the path of an installed program. It skips the test unless make testconsul runs it.
+// program returns the path of an installed program. It skips the test without the build tag long.
 func program(t *testing.T, name string) string {
 	t.Helper()
-	if os.Getenv("HOLDFAST_TEST_CONSUL") == "" {
-		t.Skip("HOLDFAST_TEST_CONSUL is not set: make testconsul runs this")
-	}
+	tier.Need(t, tier.Long)
 	if name == "holdfast" {
 		name = os.Getenv("HOLDFAST_BINARY")
 	}
 	path, err := exec.LookPath(name)
 	if err != nil {
-		t.Fatalf("%v: make testconsul installs it", err)
+		t.Fatalf("%v: make test-long SUITE=consul installs it", err)
 	}
 	return path
 }

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && programs
 
 package consul
 
@@ -38,7 +38,7 @@ func newWorkspace(t *testing.T) *workspace {
 		}
 	}
 	if plugins == "" {
-		t.Fatal("terraform-provider-consul is not on PATH: make testconsul installs it")
+		t.Fatal("terraform-provider-consul is not on PATH: make test-long SUITE=consul installs it")
 	}
 	w := &workspace{dir: t.TempDir(), env: []string{
 		"TF_CLI_CONFIG_FILE=" + writeFile(t, "terraformrc", fmt.Sprintf("provider_installation {\ndev_overrides { \"hashicorp/consul\" = %q }\n}\n", plugins)),

@@ -31,7 +31,7 @@ func (o *operator) release() string {
 	o.t.Helper()
 	path := os.Getenv("HOLDFAST_RELEASED_BINARY")
 	if path == "" {
-		o.t.Skip("HOLDFAST_RELEASED_BINARY is not set: make testdocs sets it in a clone that has the latest release")
+		o.t.Skip("HOLDFAST_RELEASED_BINARY is not set: make test-long SUITE=docs sets it in a clone that has the latest release")
 	}
 	return path
 }

@@ -9,7 +9,7 @@
 // a page shows.
 //
 // Every block is either declared with toRun or listed in notRun with a reason. TestEveryBlockIsListed checks that without
-// running anything. The other tests run with make testdocs.
+// running anything. The other tests run with make test-long SUITE=docs.
 //
 // The guides to operations and repairs describe most procedures in prose. Each section has a function in procedures,
 // which must also run the commands that the section quotes in its sentences. So do the procedures of the guide to upgrades.

@@ -18,12 +18,13 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/page"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // notRun has the blocks that no test of this package runs, and why.
 var notRun = map[ref]string{
 	{"README.md", "git clone"}:                          "clones from GitHub, and make test would run this test again",
-	{guide("tutorial"), "make build"}:                   "make testdocs builds, and newShell sets PATH and an empty directory",
+	{guide("tutorial"), "make build"}:                   "make test-long SUITE=docs builds, and newShell sets PATH and an empty directory",
 	{releaseFiles, "gpg --verify"}:                      "needs release files: packages.TestSignature and TestRegistryRules",
 	{releaseFiles, "mirror="}:                           "needs release files: packages.TestCluster",
 	{releaseFiles, "apt install"}:                       "needs release files and root: packages.TestDeb and TestRPM",
@@ -105,7 +106,7 @@ func toRun(page, text string) ref {
 	return ref{page, text}
 }
 
-func enabled() bool { return os.Getenv("HOLDFAST_TEST_DOCS") != "" }
+func enabled() bool { return tier.Has(tier.Programs) && tier.Has(tier.Long) }
 
 func TestMain(m *testing.M) {
 	code := m.Run()

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terminal"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -40,9 +41,7 @@ type shell struct {
 // newShell returns a shell in an empty directory, with the built holdfast on its PATH and none of the user's configuration.
 func newShell(t *testing.T, programs ...string) *shell {
 	t.Helper()
-	if !enabled() {
-		t.Skip("HOLDFAST_TEST_DOCS is not set: make testdocs runs this")
-	}
+	tier.Need(t, tier.Programs, tier.Long)
 	binary := terraform.Built(t)
 	s := &shell{t: t, dir: t.TempDir()}
 	s.env = []string{
@@ -52,7 +51,7 @@ func newShell(t *testing.T, programs ...string) *shell {
 	}
 	for _, name := range append(programs, "curl", "jq") {
 		if _, err := s.try("command -v " + name); err != nil {
-			t.Fatalf("%s is not on PATH: make testdocs installs it", name)
+			t.Fatalf("%s is not on PATH: make test-long SUITE=docs installs it", name)
 		}
 	}
 	return s

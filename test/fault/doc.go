@@ -23,7 +23,7 @@
 // port; or files are damaged. Writes must succeed, readiness and health must be true, and no engine may exit except with
 // an error that names a damaged file.
 //
-// If the clone has the latest release, every other cluster starts on it. During the faults of the first history the
+// If the clone has the previous release, every other cluster starts on it. During the faults of the first history the
 // nodes are upgraded, one server is rolled back and forward, and the format level is raised if there is a newer one.
 //
 // After each history, every node must accept writes, and all servers must vote, use their configured backend and have
@@ -37,7 +37,7 @@
 //
 // # Faults at random
 //
-// "make fault" runs clusters under random faults, both in the simulator and as real processes. It checks linearizability,
+// The suite fault runs clusters under random faults, both in the simulator and as real processes. It checks linearizability,
 // mutual exclusion, watches, ACL enforcement and progress. It also checks that no node registers a service that its token does
 // not allow, that all replicas are equal, and that "ready" and "healthy" imply that a write succeeds.
 //
@@ -55,17 +55,17 @@
 //
 // In the simulator, a seed selects the cluster's configuration and four phases of about a minute: overlapping faults (random),
 // one fault for up to 25 minutes (lasting), corrupt files (damage), membership changes (membership) and recoveries (recovery). A
-// run continues after a failing seed, saves its schedule and journal as bin/fault-SEED.log, and lists all failing seeds at the
+// run continues after a failing seed, saves its schedule and journal as fault-SEED.log in bin/_artifacts, and lists all failing seeds at the
 // end.
 //
 // Real processes run with TLS, ACLs, a client node and both log backends, and are upgraded from the latest release if the clone
 // has its commit. As root, each has its own file systems, which are frozen and filled, and its own network namespace, whose
 // packets are delayed and dropped; this needs /dev/net/tun. Slow and hanging devices need /dev/fuse. A failing history saves
-// its journal and all logs as bin/fault-processes-SEED.log.
+// its journal and all logs as fault-processes-SEED.log.
 //
-//	make fault                        # ten minutes
-//	make fault FAULT_TIME=8h          # overnight
-//	make fault FAULT_VIRTUAL=24h      # this much virtual time; real processes only if FAULT_TIME is also set
-//	make fault FAULT_SEED=4711        # replay a failed seed
-//	HOLDFAST_FAULT_PHASE=damage make fault    # only one kind of phase
+//	make test-long SUITE=fault                            # four minutes
+//	make test-long SUITE=fault ARGS="-time 8h"            # overnight
+//	make test-long SUITE=fault ARGS="-phase damage"       # only one kind of phase
+//	go test ./test/sim -timeout 0 -v -run TestForLong -virtual 24h    # this much virtual time
+//	go test ./test/sim -v -failfast -count 5 -run TestHistory -seed 4711    # replay a failed seed
 package fault

@@ -1,9 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs && long
+
 package fault
 
 import (
+	"cmp"
 	"math/rand/v2"
 	"os"
 	"slices"
@@ -23,37 +26,36 @@ import (
 // sampleLimits allow for a busy machine. The guaranteed times are asserted in virtual time.
 var sampleLimits = judge.Limits{Outage: 30 * time.Second, Naming: processWriteTime, Recovery: processConvergeTime, Noisy: true}
 
-// TestDiskSample runs cells of sim.TestDiskSweep with real processes, TLS and ext4. HOLDFAST_SWEEP=sample draws one
-// cell for each fault, and HOLDFAST_SWEEP=all leaves the selection to -run.
-//
-//holdfast:suite testbaddisk-processes
+// TestDiskSample runs cells of sim.TestDiskSweep with real processes, TLS and ext4. It draws one cell for each
+// fault, or only one cell in a sample.
 func TestDiskSample(t *testing.T) {
 	sweep := readSweep(t)
 	t.Parallel()
 	// The test itself cannot change a file system that hangs.
 	cells := slices.DeleteFunc(baddisk.Cells(), func(c baddisk.Cell) bool { return c.Failover && c.Disk == baddisk.Data && !c.PowerCut })
-	seed := judge.EnvNumber(t, "HOLDFAST_FAULT_SEED", sweep.Seed)
+	seed := cmp.Or(*firstSeed, sweep.Seed)
 	drawn := map[baddisk.Fault]bool{}
 	for i, cell := range chance.Shuffled(rand.New(rand.NewPCG(seed, 0)), cells) {
-		if drawn[cell.Fault] && sweep.Extent != sample.All {
+		if drawn[cell.Fault] && !*everyCell {
 			continue
 		}
 		drawn[cell.Fault] = true
 		t.Run(cell.String(), func(t *testing.T) { newEngines(t, "").mustHold(t, generate.Cell(cell), seed+uint64(i)) })
+		if sweep.Extent == sample.Sample && !*everyCell {
+			break
+		}
 	}
 }
 
 // TestSecondEventSample does the same for sim.TestSecondEvents, with one pair for each kind of event. A rolling restart is an
 // upgrade from HOLDFAST_RELEASED_BINARY.
-//
-//holdfast:suite testbaddisk-processes
 func TestSecondEventSample(t *testing.T) {
 	sweep := readSweep(t)
 	t.Parallel()
-	seed := judge.EnvNumber(t, "HOLDFAST_FAULT_SEED", sweep.Seed)
+	seed := cmp.Or(*firstSeed, sweep.Seed)
 	drawn := map[generate.Second]bool{}
 	for i, pair := range chance.Shuffled(rand.New(rand.NewPCG(seed, 0)), generate.Pairs()) {
-		if needsSimulator(pair) || (sweep.Extent != sample.All && (drawn[pair.Second] || !pair.IsBrief())) {
+		if needsSimulator(pair) || (!*everyCell && (drawn[pair.Second] || !pair.IsBrief())) {
 			continue
 		}
 		drawn[pair.Second] = true
@@ -63,6 +65,9 @@ func TestSecondEventSample(t *testing.T) {
 		}
 		// The seed names the log of a failure, so it differs from those of the cells.
 		t.Run(pair.String(), func(t *testing.T) { newEngines(t, released).mustHold(t, generate.Paired(pair), seed-uint64(i+1)) })
+		if sweep.Extent == sample.Sample && !*everyCell {
+			break
+		}
 	}
 }
 
@@ -76,12 +81,9 @@ func needsSimulator(p generate.Pair) bool {
 	return changesMachines || p.Fault == baddisk.IgnoredFlushes || p.Fault.Damages() || injected && p.Second == generate.RollingRestart
 }
 
-// readSweep skips the test unless its target runs it on a machine that can simulate devices.
+// readSweep skips the test unless the machine can simulate devices.
 func readSweep(t *testing.T) sample.Sweep {
 	sweep := sample.Read(t)
-	if sweep.Extent == sample.Default {
-		t.Skip("run by make testbaddisk-processes")
-	}
 	if err := faultdisk.Available(); err != nil {
 		t.Skip(err)
 	}

@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs && long
+
 package fault
 
 import (
@@ -31,7 +33,7 @@ type single struct {
 	run         func(*rand.Rand)
 }
 
-// singleFaults runs one such fault, or all of the phase that HOLDFAST_FAULT_PHASE names.
+// singleFaults runs one such fault, or all of the phase that -phase names.
 func (es *engines) singleFaults(rnd *rand.Rand) {
 	devices, network := len(es.devices) > 0, es.network != nil
 	all := slices.DeleteFunc([]single{
@@ -42,8 +44,8 @@ func (es *engines) singleFaults(rnd *rand.Rand) {
 		{"the leader's port is blocked", "lasting", network, es.atLeader((*engine).firewall)},
 		{"files of a running server are damaged", "damage", true, func(rnd *rand.Rand) { es.damageServer(rnd, false) }},
 		{"files of a stopped server are damaged", "damage", true, func(rnd *rand.Rand) { es.damageServer(rnd, true) }},
-	}, func(s single) bool { return !s.possible || onlyPhase != "" && s.phase != onlyPhase })
-	if all = chance.Shuffled(rnd, all); onlyPhase == "" {
+	}, func(s single) bool { return !s.possible || *onlyPhase != "" && s.phase != *onlyPhase })
+	if all = chance.Shuffled(rnd, all); *onlyPhase == "" {
 		all = all[:1]
 	}
 	for _, s := range all {

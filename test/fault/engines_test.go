@@ -1,9 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs && long
+
 package fault
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -101,14 +104,11 @@ const (
 	historiesPerCluster = 4
 )
 
-// TestProcesses runs clusters of real processes for HOLDFAST_FAULT_TIME. If HOLDFAST_RELEASED_BINARY is set, every
+// TestProcesses runs clusters of real processes for the duration of -time. If HOLDFAST_RELEASED_BINARY is set, every
 // other cluster starts on that binary and is upgraded during its first history.
-//
-//holdfast:suite fault
 func TestProcesses(t *testing.T) {
-	long := judge.FaultTime(t)
 	t.Parallel()
-	seed := judge.EnvNumber(t, "HOLDFAST_FAULT_SEED", uint64(rand.Uint32()))
+	seed := cmp.Or(*firstSeed, uint64(rand.Uint32()))
 	if err := scratchDirs.Sweep(); err != nil {
 		t.Log(err) // leftovers of earlier runs do not affect this one
 	}
@@ -117,7 +117,7 @@ func TestProcesses(t *testing.T) {
 		t.Log("HOLDFAST_RELEASED_BINARY is not set: no mixed versions")
 	}
 	var sum judge.Summary
-	for i, end := 0, time.Now().Add(long); time.Now().Before(end); i, seed = i+1, seed+historiesPerCluster {
+	for i, end := 0, time.Now().Add(*faultTime); time.Now().Before(end); i, seed = i+1, seed+historiesPerCluster {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			es := startEngines(t, seed, binaries[i%2])
 			for n := range uint64(historiesPerCluster) {
@@ -198,7 +198,7 @@ func (es *engines) report(t *testing.T, seed uint64) {
 		log, _ := os.ReadFile(e.log) // judgeLog has reported any error
 		text = fmt.Appendf(text, "\n== log of %s\n%s", e.name, log)
 	}
-	file := filepath.Join(os.Getenv("HOLDFAST_FAULT_LOGS"), fmt.Sprintf("fault-processes-%d.log", seed))
+	file := filepath.Join(t.ArtifactDir(), fmt.Sprintf("fault-processes-%d.log", seed))
 	if err := os.WriteFile(file, text, 0o600); err != nil {
 		t.Error(err)
 	}
@@ -222,7 +222,7 @@ func (es *engines) runHistory(seed uint64) {
 		Think:    realThinkTime, Slack: 30 * time.Second, Note: es.Note, Fail: es.Fail, Count: es.Count,
 	})
 	es.load.Store(load)
-	if onlyPhase == "" || onlyPhase == "random" || es.released != "" {
+	if *onlyPhase == "" || *onlyPhase == "random" || es.released != "" {
 		es.injectFaults(rnd)
 		es.await("every log is in its configured backend", processConvergeTime, es.retryConversions)
 	}

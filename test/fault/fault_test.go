@@ -1,9 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs && long
+
 package fault
 
 import (
+	"flag"
 	"os"
 	"testing"
 	"time"
@@ -11,8 +14,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-// onlyPhase restricts histories to one kind of phase.
-var onlyPhase = os.Getenv("HOLDFAST_FAULT_PHASE")
+// The first three flags have the same meaning in test/sim, so that one command can run both packages.
+var (
+	faultTime = flag.Duration("time", 10*time.Minute, "how long TestProcesses runs")
+	firstSeed = flag.Uint64("seed", 0, "the first seed; 0 draws one, or takes that of the sample")
+	onlyPhase = flag.String("phase", "", "restrict the histories to this kind of phase")
+	everyCell = flag.Bool("every-cell", false, "leave the selection of cells and second events to -run")
+)
 
 const (
 	clusterID       = "5f1d3c52-0000-4000-8000-000000000001"

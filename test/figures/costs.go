@@ -9,7 +9,7 @@ import (
 )
 
 // The part costs, from test/bench/discovery. It compares what a fleet, an idle cluster and a write cost with the release
-// that make figures-build chooses, or with Consul.
+// that make figures chooses, or with Consul.
 
 // baselineName is that release. Its binary reports only a development version.
 const baselineName = "0.5.0"

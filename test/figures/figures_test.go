@@ -30,7 +30,7 @@ func TestPagesMatchData(t *testing.T) {
 			t.Fatal(err)
 		}
 		if diff := cmp.Diff(string(got), want); diff != "" {
-			t.Errorf("%s differs from %s: run make figures-render (-page +data)\n%s", name, dataDir, diff)
+			t.Errorf("%s differs from %s: run go run ./test/figures -render (-page +data)\n%s", name, dataDir, diff)
 		}
 	}
 }

@@ -37,7 +37,7 @@ func main() {
 }
 
 func execute(ctx context.Context) error {
-	bin := flag.String("bin", "bin/figures", "`directory` with the programs of make figures-build")
+	bin := flag.String("bin", "bin/figures", "`directory` with the programs of make figures")
 	names := flag.String("parts", "", "comma-separated `names` of parts (default all)")
 	force := flag.Bool("force", false, "also measure the steps that already have runs of this binary")
 	smoke := flag.String("smoke", "", "try the benchmarks with one short run each, reject none, and write the results to this `directory`")

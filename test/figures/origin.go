@@ -48,7 +48,7 @@ func (o origin) continues(earlier origin) bool {
 func currentOrigin(ctx context.Context, bin string) (o origin, err error) {
 	binary, err := os.ReadFile(filepath.Join(bin, "holdfast"))
 	if err != nil {
-		return o, fmt.Errorf("%w: run make figures-build", err)
+		return o, fmt.Errorf("%w: run make figures", err)
 	}
 	o.Binary, o.Date = fmt.Sprintf("%x", sha256.Sum256(binary)), time.Now().UTC().Format(time.DateOnly)
 	if o.Commit, err = currentCommit(ctx); err != nil {
@@ -56,7 +56,7 @@ func currentOrigin(ctx context.Context, bin string) (o origin, err error) {
 	}
 	info, err := buildinfo.ReadFile(filepath.Join(bin, "etcdpeer"))
 	if err != nil {
-		return o, fmt.Errorf("%w: run make figures-build", err)
+		return o, fmt.Errorf("%w: run make figures", err)
 	}
 	for _, module := range info.Deps {
 		if module.Path == "go.etcd.io/etcd/server/v3" {

@@ -21,7 +21,7 @@ type part struct {
 // A step is one benchmark with its arguments.
 type step struct {
 	name    string
-	program string // in the directory of make figures-build
+	program string // in the directory of make figures
 	// smokeArgs follow args in smoke mode, and so override them.
 	args, smokeArgs string
 	// runsFlag sets the number of runs. Without it, each invocation is one run.

@@ -173,7 +173,7 @@ func checkNeeds(selected []part, bin string) error {
 				return fmt.Errorf("the part %s needs root, for its disks, networks or CPU quotas: use sudo, or select other parts with PARTS", p.name)
 			}
 			if _, err := os.Stat(filepath.Join(bin, baselineProgram)); st.hasBaseline && err != nil {
-				return fmt.Errorf("the part %s needs an earlier release: %w: run make figures-build in a clone with the full history, or select other parts with PARTS", p.name, err)
+				return fmt.Errorf("the part %s needs an earlier release: %w: run make figures in a clone with the full history, or select other parts with PARTS", p.name, err)
 			}
 			needsConsul := st.program == discoveryProgram || st.program == peaksProgram
 			_, err := exec.LookPath("consul")

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -27,6 +27,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/metadata"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -75,7 +76,7 @@ systemctl start holdfast-client
 
 // TestAutoscaledClients builds examples/packer with Packer, and starts and deletes machines of that image as an instance group does.
 func TestAutoscaledClients(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	if os.Getenv(projectVariable) != "" {
 		t.Skip("it needs the emulator's addresses")
 	}

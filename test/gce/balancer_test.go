@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -35,6 +35,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/world"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/planned"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -47,7 +48,7 @@ const (
 // applies upgrade the cluster, replace every machine and remove a server. Neither HAProxy nor the application retries.
 // Without drainFirst in package run, requests fail at the first restart.
 func TestLoadBalancer(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	if os.Getenv(projectVariable) != "" {
 		t.Skip("it needs the emulator's network")
 	}

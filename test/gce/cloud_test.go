@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -105,7 +105,7 @@ func newCloud(t testing.TB, k kind) *cloud {
 	c := &cloud{t: t, project: os.Getenv(projectVariable), zones: map[string]string{"a": "us-east4-a", "b": "us-west2-b", "c": "us-central1-a"}}
 	c.name = namePrefix + strconv.FormatInt(time.Now().UnixNano()%1e9, 36)
 	var options []option.ClientOption
-	if os.Getenv("TF_ACC") == "" || c.project == "" && here == nil && k.open != nil {
+	if c.project == "" && here == nil && k.open != nil {
 		t.Skip(missing)
 	}
 	endpoint := os.Getenv("HOLDFAST_GCE_ENDPOINT") // an emulator outside of this process stands in for Google
@@ -264,14 +264,6 @@ func (c *cloud) configure(name, value string) {
 		value = strconv.Quote(value)
 	}
 	c.tf.File(c.t, name+".auto.tfvars", name+" = "+value+"\n")
-}
-
-// nightly skips the test under -short, which CI uses for every change.
-func nightly(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("skipped with -short")
-	}
 }
 
 // plan returns the output of terraform plan, which must find changes.

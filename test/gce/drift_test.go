@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build root && programs
+
 package gce
 
 import (
@@ -11,6 +13,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const withMOTD = `
@@ -22,7 +25,7 @@ resource "holdfast_cluster" "this" {
 // TestMachineDrift changes a machine and a firewall rule by hand. The plan shows each change, and the apply does what the plan
 // shows. TestAccDrift of internal/provider covers the changes that need no systemd.
 func TestMachineDrift(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	c := newCloud(t, ofContainers)
 	c.zones = map[string]string{"a": c.zones["a"]}
 	c.configure("zones", fmt.Sprintf(`{ a = %q }`, c.zones["a"]))

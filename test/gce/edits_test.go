@@ -1,13 +1,14 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
 import (
 	"cmp"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"maps"
 	"net/http"
@@ -21,28 +22,31 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
-// editsVariable has the seed of TestEdits, and enables it. The seed 0 selects edits.Tour.
-const editsVariable = "HOLDFAST_TEST_EDITS"
+var (
+	editsSeed  = flag.Int64("seed", -1, "the seed of TestEdits; 0 selects edits.Tour, and the default is the seed of the sample")
+	editsShape = flag.String("shape", "", "the shape of TestEdits; by default it follows from the seed")
+)
 
 // TestEdits is the property test of package edits, with Terraform and containers.
-//
-//holdfast:suite testedits-terraform
 func TestEdits(t *testing.T) {
 	emulatedOnly(t)
-	if os.Getenv(editsVariable) == "" {
-		t.Skip("make testedits-terraform runs this")
+	tier.Need(t, tier.Long)
+	seed := sample.Read(t).Seed
+	if *editsSeed >= 0 {
+		seed = uint64(*editsSeed)
 	}
-	seed, err := strconv.ParseUint(os.Getenv(editsVariable), 10, 64)
-	must(t, err)
-	shape := cmp.Or(edits.Shape(os.Getenv(editsVariable+"_SHAPE")), edits.Shapes[seed%uint64(len(edits.Shapes))])
+	shape := cmp.Or(edits.Shape(*editsShape), edits.Shapes[seed%uint64(len(edits.Shapes))])
 	if !slices.Contains(edits.Shapes, shape) {
 		t.Fatalf("the shape %q is not one of %v", shape, edits.Shapes)
 	}
-	t.Logf("make testedits-terraform SHAPE=%s SEED=%d", shape, seed)
+	t.Logf("to repeat: make test-long SUITE=gce-faults ARGS='-run TestEdits -shape %s -seed %d'", shape, seed)
 	var history string
+	var err error
 	if seed == 0 {
 		history, err = edits.Tour(newEdited(t), shape)
 	} else {

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -23,6 +23,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -72,7 +73,7 @@ type foreignMachine struct {
 
 func newForeign(t *testing.T) *foreign {
 	t.Helper()
-	nightly(t)
+	tier.Need(t, tier.Long)
 	if os.Getenv(projectVariable) != "" {
 		t.Skip("it needs the emulator's addresses")
 	}

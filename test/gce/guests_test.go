@@ -1,12 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
 import (
-	"os"
+	"flag"
 	"strings"
 	"testing"
 	"time"
@@ -14,8 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/walkthrough"
 )
 
-// guestsVariable enables TestGuests, which boots virtual machines and takes minutes on emulated CPUs.
-const guestsVariable = "HOLDFAST_TEST_VM"
+var withGuests = flag.Bool("guests", false, "run TestGuests, which boots virtual machines and takes minutes on emulated CPUs")
 
 // slow raises the failover threshold for emulated CPUs and disks, so that only the injected stalls trigger a failover.
 const slow = `
@@ -26,11 +25,9 @@ resource "holdfast_cluster" "this" {
 
 // TestGuests creates a cluster of virtual machines, and stalls the leader's data disk as in the WAL failover
 // walkthrough, through the engine's systemd control group.
-//
-//holdfast:suite testvm-gce
 func TestGuests(t *testing.T) {
-	if os.Getenv(guestsVariable) == "" {
-		t.Skip("requires virtual machines: run make testvm (" + guestsVariable + "=1)")
+	if !*withGuests {
+		t.Skip("requires -guests, which make test-long SUITE=gce-vm passes")
 	}
 	c := newCloud(t, ofGuests)
 	c.tf.File(t, "slow_override.tf", slow)

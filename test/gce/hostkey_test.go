@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -9,12 +9,14 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // TestHostKeysAndSpellings follows one machine through the changes that must not affect it, regenerated host keys, and its
 // replacement.
 func TestHostKeysAndSpellings(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	c := newCloud(t, ofContainers)
 	c.zones = map[string]string{"a": c.zones["a"]}
 	c.configure("zones", fmt.Sprintf(`{ a = %q }`, c.zones["a"]))

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -16,6 +16,8 @@ import (
 
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"google.golang.org/api/iterator"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // secret is passed to a provisioning step.
@@ -73,7 +75,7 @@ func TestImage(t *testing.T) {
 	}
 
 	t.Run("label", func(t *testing.T) {
-		nightly(t)
+		tier.Need(t, tier.Long)
 		c.configure("team", "search")
 		if out := c.plan(); !strings.Contains(out, "0 to add, 1 to change, 0 to destroy") {
 			t.Errorf("the plan for a label:\n%s", out)
@@ -108,7 +110,7 @@ func TestImage(t *testing.T) {
 	}
 
 	t.Run("import", func(t *testing.T) {
-		nightly(t)
+		tier.Need(t, tier.Long)
 		c.tf.Must(t, 0, "state", "rm", "holdfast_image.base")
 		c.tf.Must(t, 0, "import", "-input=false", "holdfast_image.base", c.project+"/"+c.checkBootImage(t, "second"))
 		if out := c.plan(); !strings.Contains(out, "0 to add, 1 to change, 0 to destroy") {

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // kept adds a key to the example's cluster. Its value must survive every change to the machines.
@@ -73,7 +74,7 @@ func TestLife(t *testing.T) {
 
 // testDrift checks that changes made outside Terraform appear in the plan by node, and that an apply repairs them.
 func (c *cloud) testDrift(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	ctx := t.Context()
 	for _, tc := range []struct {
 		do   func()
@@ -103,7 +104,7 @@ func (c *cloud) testDrift(t *testing.T) {
 }
 
 func (c *cloud) testInPlace(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	before := c.instance("a").GetLastStartTimestamp()
 	c.label("orders")
 	c.tf.Must(t, 0, "plan", "-input=false", "-out=saved")
@@ -155,7 +156,7 @@ func (c *cloud) testMachineType(t *testing.T) {
 
 // testBackend converts the logs of all nodes to another backend.
 func (c *cloud) testBackend(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	c.tf.File(t, "backend_override.tf", "resource \"holdfast_cluster\" \"this\" {\n  raft_logstore = { backend = \"boltdb\" }\n}\n")
 	c.tf.Apply(t)
 	c.tf.AwaitEmptyPlan(t)
@@ -168,7 +169,7 @@ func (c *cloud) testBackend(t *testing.T) {
 
 // testUpgrade installs a different binary with the same behavior, and checks that every engine runs it.
 func (c *cloud) testUpgrade(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	program, err := os.ReadFile(terraform.Built(t))
 	must(t, err)
 	program = append(program, 0)
@@ -187,7 +188,7 @@ func (c *cloud) testUpgrade(t *testing.T) {
 // testImage checks that a new image replaces the machines one at a time, and that each node recovers before the next is
 // replaced.
 func (c *cloud) testImage(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	before := map[string]uint64{}
 	for node := range c.zones {
 		before[node] = c.instance(node).GetId()
@@ -246,7 +247,7 @@ resource "holdfast_cluster" "this" {
 // TestGrow checks that a disk and its file system grow while in use. It uses XFS, because growing ext4 requires
 // CAP_SYS_RESOURCE, which not every host can grant to containers. TestCluster in test/vm covers ext4.
 func TestGrow(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	c := newCloud(t, ofContainers)
 	c.zones = map[string]string{"a": c.zones["a"]}
 	c.configure("zones", fmt.Sprintf(`{ a = %q }`, c.zones["a"]))
@@ -281,7 +282,7 @@ func TestGrow(t *testing.T) {
 
 // testRefused checks that the plan rejects or warns of impossible changes, and that nothing is modified.
 func (c *cloud) testRefused(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	zones := `{ a = "us-east4-b", b = "` + c.zones["b"] + `", c = "` + c.zones["c"] + `" }`
 	c.configure("zones", zones)
 	c.tf.RequireApplyError(t, "cannot be moved", c.zones["a"], "us-east4-b")

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -15,6 +15,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -31,7 +32,7 @@ resource "holdfast_cluster" "this" {
 // automatically, without an apply and without drift. The other servers accept writes meanwhile, and no acknowledged
 // write is lost.
 func TestLocalSSD(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	t.Parallel() // with TestImage, because this test is idle for a minute
 	c := newCloud(t, ofContainers)
 	c.zones = map[string]string{"a": "us-central1-a", "b": "us-west2-a", "c": "us-west2-b"}

@@ -1,23 +1,23 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 // Package gce applies examples/gce with a real terraform binary, as users do, and injects faults into machines, disks
 // and the network. By default the project is emulated and strict (see emulator.Strict), and its machines are containers
 // with a full Debian system, which requires root.
 //
 // If HOLDFAST_ACC_GCE_PROJECT is set, the tests use that real project with Application Default Credentials. This mode
-// has not been run yet. `make testgce-project` runs it, which costs money, and `make sweep-gce` removes the leftovers
+// has not been run yet. The suite gce-project runs it, which costs money, and TestSweep removes the leftovers
 // of a killed run.
 //
 // # Running the tests
 //
-// "make testgce" applies examples/gce to an emulator that validates requests against Google's API description, in a strict
-// project. With HOLDFAST_TEST_KILLED=1, TestKilledRecovery kills that recovery at each step. "make run-gce", "make plan-gce"
+// The suite gce applies examples/gce to an emulator that validates requests against Google's API description, in a strict
+// project. The suite gce-faults kills a recovery at each step. "make run-gce", "make plan-gce"
 // and "make stop-gce" manage such a cluster interactively, from outside its network.
 //
-// "make testmodule" validates the modules for Compute Engine, AWS and Azure against the clouds' providers, and runs terraform
+// The suite terraform-modules validates the modules for Compute Engine, AWS and Azure against the clouds' providers, and runs terraform
 // test with mocks. It needs no credentials. terraform init installs the providers into bin/providers, unless PROVIDER_DIR names
 // a directory that contains them. If it cannot, micromamba installs them from conda-forge. modules.TestProviderRequirements
 // allows only lower bounds for other providers, and no registry host, in all of examples. modules.TestAttributes fails if a
@@ -30,6 +30,7 @@ package gce
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"testing"
@@ -59,13 +60,13 @@ func TestMain(m *testing.M) {
 }
 
 func run(m *testing.M) int {
-	if os.Getenv(projectVariable) != "" || os.Getenv("TF_ACC") == "" {
-		missing = errors.New("TF_ACC is not set: `make testgce` runs this")
+	flag.Parse()
+	if os.Getenv(projectVariable) != "" {
 		return m.Run()
 	}
 	if !world.Inside() {
 		code, err := 1, containers.Prepare(context.Background())
-		if err == nil && os.Getenv(guestsVariable) != "" {
+		if err == nil && *withGuests {
 			err = guests.Prepare(context.Background())
 		}
 		if err == nil {

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -29,7 +29,7 @@ import (
 
 // TestModule applies the Holdfast resources of examples/modules/gce and its example, which is the guide's first, from a laptop
 // in the strict project. A client then writes a key with nothing but the outputs, its private key and its token, and the
-// module's variables convert a log. `make testmodule` covers the resources of Google's provider.
+// module's variables convert a log. `make test-long SUITE=terraform-modules` covers the resources of Google's provider.
 func TestModule(t *testing.T) {
 	emulatedOnly(t)
 	for series, diskType := range diskTypeBySeries {

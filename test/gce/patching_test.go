@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // patched returns the guide's example for a day. In place of apt-get, it marks the boot during which it ran.
@@ -64,7 +65,7 @@ func (c *cloud) patch(t *testing.T, step string) {
 
 func emulatedOnly(t *testing.T) {
 	t.Helper()
-	nightly(t)
+	tier.Need(t, tier.Long)
 	if os.Getenv(projectVariable) != "" {
 		t.Skip("it needs the emulator's addresses")
 	}

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -14,6 +14,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden plans")
@@ -53,7 +55,7 @@ var commonEdits = []commonEdit{
 
 // TestPlans compares Terraform's plans for five servers with testdata/plans, and their lengths with those for three.
 func TestPlans(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	c := newCloud(t, ofContainers.lenient())
 	if c.server == nil {
 		t.Skip("the golden files have the emulator's values")

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // relayArgument makes the test binary a proxy command.
@@ -55,7 +56,7 @@ resource "holdfast_cluster" "this" {
 // TestPrivateProject manages a cluster in a Shared VPC through a proxy command. A missing permission and a failing command
 // change nothing.
 func TestPrivateProject(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	if os.Getenv(projectVariable) != "" {
 		t.Skip("it needs an emulated host project")
 	}

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -163,11 +164,10 @@ func (c *cloud) testDisaster(t *testing.T) {
 
 // TestKilledRecovery kills the apply that restores a lost cluster at each of its steps, and runs it again. The machine boots
 // from a baked image, which must stay.
-//
-//holdfast:suite testkilled-gce
 func TestKilledRecovery(t *testing.T) {
-	if os.Getenv("HOLDFAST_TEST_KILLED") == "" || os.Getenv(projectVariable) != "" {
-		t.Skip("it takes about 15 minutes and needs the emulator: set HOLDFAST_TEST_KILLED=1")
+	tier.Need(t, tier.Long)
+	if os.Getenv(projectVariable) != "" {
+		t.Skip("it needs the emulator")
 	}
 	c := newCloud(t, ofContainers)
 	c.bakedNode(t)

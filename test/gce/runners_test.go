@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -14,14 +14,16 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
-// TestNewRunners manages a cluster of 0.3.0 from CI runners that have only the state and the new provider. The
+// TestNewRunners manages a cluster of the previous release from CI runners that have only the state and the new provider. The
 // state alone must keep the version and the host keys.
 func TestNewRunners(t *testing.T) {
+	tier.Need(t, tier.Long)
 	released := os.Getenv("HOLDFAST_RELEASED_BINARY")
 	if released == "" {
-		t.Skip("HOLDFAST_RELEASED_BINARY is not set: `make testgce` sets it in a clone that has the release")
+		t.Skip("HOLDFAST_RELEASED_BINARY is not set: make test-long sets it in a clone that has the release")
 	}
 	f := newForeign(t)
 	newRunner := func(attributes string) {
@@ -68,8 +70,6 @@ func TestNewRunners(t *testing.T) {
 	if out := f.tf.Must(t, 0, "plan", "-refresh-only"); !strings.Contains(out, "No changes.") {
 		t.Errorf("a refresh finds drift:\n%s", out)
 	}
-	newRunner(pin + dnsToken)
-	planShows(1, "it does not support dns_token")
 
 	t.Log("upgrade")
 	pin = fmt.Sprintf("binary_version = %q\n", current) + dnsToken

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -17,6 +17,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -50,7 +51,7 @@ output "chain" { value = "${holdfast_client_certificate.app.certificate}${holdfa
 // TestRecoveryOverSSH restores a cluster on a blank machine that took the place of its only server: first with a
 // surviving client node, which has no CA key, and then without one.
 func TestRecoveryOverSSH(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	if os.Getenv(projectVariable) != "" {
 		t.Skip("it needs the emulator's addresses")
 	}

@@ -1,13 +1,14 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"path"
@@ -27,30 +28,21 @@ import (
 // testLabel is on every instance, disk and image of these tests. Its value is the name of the test's cluster.
 const testLabel = "holdfast_acceptance_test"
 
-// sweepAge exceeds the timeout of a run, so that a sweep does not disturb one.
-const sweepAge = 4 * time.Hour
+// The default of sweepAge exceeds the timeout of a run, so that a sweep does not disturb one.
+var sweepAge = flag.Duration("age", 4*time.Hour, "the minimum age of what TestSweep deletes in a real project")
 
 // TestSweep removes what killed runs left in the project. In an emulated project, it checks what is removed.
-//
-//holdfast:suite sweep-gce
 func TestSweep(t *testing.T) {
 	t.Parallel() // it runs no machines
 	c := newCloud(t, records(emulator.Config{}))
 	if os.Getenv(projectVariable) != "" {
-		age := sweepAge
-		if text := os.Getenv("HOLDFAST_ACC_GCE_SWEEP_AGE"); text != "" {
-			var err error
-			if age, err = time.ParseDuration(text); err != nil {
-				t.Fatal("HOLDFAST_ACC_GCE_SWEEP_AGE: ", err)
-			}
-		}
-		t.Log("removed:", c.sweep("", time.Now().Add(-age)))
+		t.Log("removed:", c.sweep("", time.Now().Add(-*sweepAge)))
 		return
 	}
 	c.made("acc-x", "acc-x")
 	c.made("acc-y", "acc-y")
 	c.made("acc-ounting", "") // only the name resembles a test's
-	if gone := c.sweep("", time.Now().Add(-sweepAge)); len(gone) > 0 {
+	if gone := c.sweep("", time.Now().Add(-*sweepAge)); len(gone) > 0 {
 		t.Errorf("removed from a running test: %v", gone)
 	}
 	for _, tc := range []struct{ only, gone string }{{"acc-x", "acc-x"}, {"", "acc-y"}} {

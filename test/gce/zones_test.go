@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs
 
 package gce
 
@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // over configures nodes without zones, and a cluster-wide list of zones to spread them over.
@@ -40,7 +41,7 @@ resource "holdfast_cluster" "this" {
 // TestZones checks that a plan shows the zones of nodes that have none configured, and that the apply creates them
 // there. Existing nodes stay in place when the list of zones changes.
 func TestZones(t *testing.T) {
-	nightly(t)
+	tier.Need(t, tier.Long)
 	c := newCloud(t, ofContainers) // not parallel: other tests would use the same addresses in one of its regions
 	said := func(plan string, words ...string) {
 		t.Helper()

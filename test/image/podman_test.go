@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs && long
 
 package image
 
@@ -60,7 +60,7 @@ func loadAs(tag, archive string) error {
 func needImage(t *testing.T) {
 	t.Helper()
 	if !sandbox.Inside() {
-		t.Skip("requires root and the container image; run make testimage")
+		t.Skip("requires root and the container image; run make test-long SUITE=image")
 	}
 	if err := load(); err != nil {
 		t.Fatal(err)

@@ -1,10 +1,10 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && programs && long
 
 // Package modules plans the module for Compute Engine with Google's real provider, against the emulator. Mocks cannot tell
-// which changes replace a resource. make testmodule runs it.
+// which changes replace a resource. make test-long SUITE=terraform-modules runs it.
 package modules
 
 import (
@@ -88,7 +88,7 @@ func newProject(t *testing.T) (tf *terraform.Dir, endpoint string) {
 	t.Helper()
 	google := os.Getenv("HOLDFAST_GOOGLE_PROVIDER")
 	if google == "" {
-		t.Skip("HOLDFAST_GOOGLE_PROVIDER is not set: make testmodule runs this")
+		t.Skip("HOLDFAST_GOOGLE_PROVIDER is not set: make test-long SUITE=terraform-modules runs this")
 	}
 	project, err := emulator.New(emulator.Established(emulator.Config{Zones: []string{"us-east4-a", "us-east4-b", "us-east4-c"}}))
 	if err != nil {

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs && long
 
 package move
 
@@ -33,8 +33,6 @@ var (
 // node and a writer. A simulated one is an external node in the catalog, which migrate copies, and a connection that follows
 // the phase as a client node does. It renews its session through a real machine. It causes no gossip, mirrors no agent, and is
 // not among the agents that migrate checks.
-//
-//holdfast:suite bench-move
 func BenchmarkPause(b *testing.B) {
 	require(b)
 	for size := range strings.SplitSeq(*machineCounts, ",") {

@@ -11,5 +11,5 @@
 //   - TestInterrupted kills a process or cuts off a machine in every phase.
 //   - BenchmarkPause measures how long the switch holds writes.
 //
-// The tests need root and Consul 1.21, and run with make testmove. The flag -artifacts of go test keeps the logs.
+// The tests need root and Consul 1.21, and run with make test-long SUITE=move. The flag -artifacts of go test keeps the logs.
 package move

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs && long
 
 package move
 
@@ -20,10 +20,8 @@ import (
 // forgotten blocking query would return anyway.
 const patience = 3 * time.Minute
 
-func enabled() bool { return os.Getenv("HOLDFAST_TEST_MOVE") != "" }
-
 func TestMain(m *testing.M) {
-	if enabled() && os.Geteuid() == 0 {
+	if os.Geteuid() == 0 {
 		os.Exit(sandbox.Run(m))
 	}
 	os.Exit(m.Run())
@@ -32,9 +30,6 @@ func TestMain(m *testing.M) {
 // require skips a test unless it can build a fleet, and fails it if one of the other programs is missing.
 func require(t testing.TB, programs ...string) {
 	t.Helper()
-	if !enabled() {
-		t.Skip("HOLDFAST_TEST_MOVE is not set: make testmove runs this")
-	}
 	if !sandbox.Inside() {
 		t.Skip("needs root, for the namespaces of its machines")
 	}
@@ -43,7 +38,7 @@ func require(t testing.TB, programs ...string) {
 	}
 	for _, name := range append(programs, "nft", "nsenter", "flock") {
 		if _, err := exec.LookPath(name); err != nil {
-			t.Fatalf("%s is not on PATH: make testmove installs it", name)
+			t.Fatalf("%s is not on PATH: make test-long SUITE=move installs it", name)
 		}
 	}
 }

@@ -20,18 +20,21 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 var (
 	only       = flag.String("sequence", "", "run only this sequence, as a failing test prints it")
 	generated  = flag.Uint64("sequences", 3, "how many sequences to generate")
+	withConsul = flag.Bool("consul", true, "also compare with the consul on PATH")
 	sideBySide = flag.Int("side-by-side", 1, "how many sequences run concurrently")
 )
 
 // generatedSteps is the length of a generated sequence.
 const generatedSteps = 6
 
-// TestOperations runs the fixed sequences, and those of the night's sample. "list-all: kill leader" loses the lock if client
+// TestOperations runs the fixed sequences, and generated ones. A sample has one of them.
+// "list-all: kill leader" loses the lock if client
 // nodes listen on port 8300, and rebuilt-unlisted is stuck if they follow a rebuilt cluster only at a configured address.
 // zone-reboots is stuck if a server loses its vote during a reboot, as in 0.6.0.
 func TestOperations(t *testing.T) {
@@ -65,21 +68,26 @@ func TestOperations(t *testing.T) {
 		run("given", *only, (*testing.T).Skip)
 		return
 	}
+	sweep := sample.Read(t)
+	var sequences []func()
 	for _, fixed := range Fixed {
-		run(fixed.Name, fixed.Text, (*testing.T).Error)
+		sequences = append(sequences, func() { run(fixed.Name, fixed.Text, (*testing.T).Error) })
 	}
-	first := sample.Read(t).Seed * *generated
-	for i := range *generated {
-		run(fmt.Sprint("seed-", first+i), Generate(first+i, generatedSteps).String(), (*testing.T).Skip)
+	first := sweep.Seed * *generated
+	for seed := first; seed < first+*generated; seed++ {
+		sequences = append(sequences, func() { run(fmt.Sprint("seed-", seed), Generate(seed, generatedSteps).String(), (*testing.T).Skip) })
+	}
+	for _, start := range sample.Draw(sweep, 1, sequences) {
+		start()
 	}
 }
 
-// findPrograms returns the references, and last the Holdfast under test. Consul is among them if HOLDFAST_TEST_CONSUL is set.
-// It skips the test unless make testoperations runs it, as root.
+// findPrograms returns the references, and last the Holdfast under test. Consul is among them unless -consul=false.
 func findPrograms(t *testing.T) (programs []program) {
 	t.Helper()
+	tier.Need(t, tier.Root, tier.Programs, tier.Long)
 	if os.Getenv("HOLDFAST_RELEASED_BINARY") == "" {
-		t.Skip("HOLDFAST_RELEASED_BINARY is not set: make testoperations builds it in a clone that has the latest release")
+		t.Skip("HOLDFAST_RELEASED_BINARY is not set: make test-long builds it in a clone that has the latest release")
 	}
 	if os.Geteuid() != 0 {
 		t.Skip("network namespaces need root")
@@ -95,7 +103,7 @@ func findPrograms(t *testing.T) (programs []program) {
 		}
 		return link
 	}
-	if os.Getenv("HOLDFAST_TEST_CONSUL") != "" {
+	if *withConsul {
 		consul := link("consul")
 		programs = append(programs, program{name: "Consul", current: consul, old: consul})
 	}
@@ -132,20 +140,17 @@ func compare(t *testing.T, s Sequence, programs []program) Run {
 	if len(violations) == 0 {
 		return ours
 	}
-	t.Errorf("%s\nto repeat: make testoperations SEQUENCE='%s'", strings.Join(violations, "\n"), s)
+	t.Errorf("%s\nto repeat: make test-long SUITE=operations ARGS=\"-sequence '%s'\"", strings.Join(violations, "\n"), s)
 	for _, r := range runners {
 		keepLogs(t, r.site)
 	}
 	return ours
 }
 
-// keepLogs copies the logs of a site's nodes to the directory HOLDFAST_FAULT_LOGS, if that is set.
+// keepLogs copies the logs of a site's nodes to the test's artifacts.
 func keepLogs(t *testing.T, s *site) {
 	t.Helper()
-	dir := os.Getenv("HOLDFAST_FAULT_LOGS")
-	if dir == "" {
-		return
-	}
+	dir := t.ArtifactDir()
 	prefix := filepath.Join(dir, strings.ToLower("operations-"+filepath.Base(t.Name())+"-"+strings.TrimPrefix(s.name, "the ")+"-"))
 	logs, err := filepath.Glob(filepath.Join(s.dir, "*.log"))
 	if err != nil {

@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build root
+
 package main
 
 import (
@@ -13,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 func needDisks(t *testing.T) {
@@ -25,9 +28,7 @@ func needDisks(t *testing.T) {
 // TestOutage is the benchmark without the targets that depend on the machine's speed.
 func TestOutage(t *testing.T) {
 	needDisks(t)
-	if testing.Short() {
-		t.Skip("it runs real engines")
-	}
+	tier.Need(t, tier.Programs, tier.Long) // it runs real engines
 	binary := cmp.Or(os.Getenv("HOLDFAST_BINARY"), "../../bin/holdfast")
 	if _, err := os.Stat(binary); err != nil {
 		t.Skip("run make build first: ", err)

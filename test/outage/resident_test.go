@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build root
+
 package main
 
 import (
@@ -20,6 +22,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const stalledDirVariable = "OUTAGE_TEST_STALLED_DIR"
@@ -104,9 +107,7 @@ func TestCommandOnStalledDisk(t *testing.T) {
 
 // A name that was never looked up is resolved while /etc is stalled.
 func TestLookupOnStalledDisk(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it waits for the resolver's cache to expire")
-	}
+	tier.Need(t, tier.Long) // it waits for the resolver's cache to expire
 	files := map[string]string{"hosts": "127.0.0.1 localhost\n127.0.0.7 peer.test\n", "nsswitch.conf": "hosts: files\n", "resolv.conf": "nameserver 127.0.0.1\n"}
 	duringStall(t, files,
 		func(dir string) error {

@@ -35,11 +35,11 @@
 // four requests go to the routes that made a node hold something. A failed round names these, and the flags that repeat
 // it. The load shares the machine with the servers, so -connections and -rate limit it.
 //
-//	make bench-overload BENCH_ARGS="-list"                               # the targets and rounds
-//	make bench-overload BENCH_ARGS="-loads unread -targets PUT:/v1/txn"  # one route
-//	make bench-overload BENCH_ARGS="-targets listeners -group 1 -json"   # each listener alone
-//	make bench-overload BENCH_ARGS="-tokens minimal -via client -duration 1m"
-//	make bench-overload BENCH_ARGS="-loads keys"                         # two minutes, to reach the quota
+//	make bench BENCH=overload BENCH_ARGS="-list"                               # the targets and rounds
+//	make bench BENCH=overload BENCH_ARGS="-loads unread -targets PUT:/v1/txn"  # one route
+//	make bench BENCH=overload BENCH_ARGS="-targets listeners -group 1 -json"   # each listener alone
+//	make bench BENCH=overload BENCH_ARGS="-tokens minimal -via client -duration 1m"
+//	make bench BENCH=overload BENCH_ARGS="-loads keys"                         # two minutes, to reach the quota
 //
 // # What must hold
 //

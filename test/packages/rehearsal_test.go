@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && programs
 
 package packages
 
@@ -38,7 +38,7 @@ func TestRehearsal(t *testing.T) {
 	}
 	for _, program := range []string{"gpg", "terraform", "tofu", "podman", "docker-registry"} {
 		if _, err := exec.LookPath(program); err != nil {
-			t.Fatal("make testpackage installs what the rehearsal needs: ", err)
+			t.Fatal("make test-long SUITE=packages installs what the rehearsal needs: ", err)
 		}
 	}
 	signer := newSigner(t)

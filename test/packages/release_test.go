@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && programs
 
 package packages
 
@@ -30,7 +30,7 @@ func folder(t *testing.T) string {
 	t.Helper()
 	dir := os.Getenv("HOLDFAST_RELEASE")
 	if dir == "" {
-		t.Skip("requires the release artifacts; run make testpackage")
+		t.Skip("requires the release artifacts; run make test-long SUITE=packages")
 	}
 	return dir
 }

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && programs
 
 package packages
 
@@ -50,7 +50,7 @@ func terraform(t *testing.T) string {
 	t.Helper()
 	program, err := exec.LookPath(cmp.Or(os.Getenv("TF_ACC_TERRAFORM_PATH"), "terraform"))
 	if err != nil {
-		t.Skip("requires terraform; run make testpackage: ", err)
+		t.Skip("requires terraform; run make test-long SUITE=packages: ", err)
 	}
 	return program
 }

@@ -21,12 +21,12 @@
 //
 // # Running it
 //
-// "make testconsul" runs the matrix, as root. It takes the [Fixed] cells, and adds about 20 of the night's seed, so that
-// every pair of settings occurs. A failure prints its cell, and saves the nodes' logs as bin/security-*.log.
+// The suite security runs the matrix, as root. It takes the [Fixed] cells, and adds about 20 of the night's seed, so that
+// every pair of settings occurs. A failure prints its cell, and saves the nodes' logs in bin/_artifacts.
 //
-//	make testconsul CELL=rpc-strict,https,gossip-key,acl-deny    # omitted dimensions have their first setting
-//	make testconsul CELL=fixed
-//	make testconsul CELL=all                                     # thousands of cells, which take a day
+//	make test-long SUITE=security ARGS=-cell=rpc-strict,https,acl-deny    # omitted dimensions have their first setting
+//	make test-long SUITE=security ARGS=-cell=fixed
+//	make test-long SUITE=security ARGS="-cell=all -timeout 0"             # thousands of cells, which take a day
 //
 // Put Consul 1.21 on PATH. The 1.7.3 that make installs otherwise has no tls block, so both programs then get flat keys. The
 // cells with a CA for HTTPS alone are skipped. So are those with auto_encrypt, which 1.7.3 refuses with verify_incoming.

@@ -20,6 +20,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 var (
@@ -86,12 +87,10 @@ func selectCells(t *testing.T) []Cell {
 
 var beforeTLSBlock = regexp.MustCompile(`^Consul v1\.(\d|1[01])\.`)
 
-// findPrograms skips the test unless make testconsul runs it, as root.
+// findPrograms skips the test unless it has all three build tags, and runs as root.
 func findPrograms(t *testing.T) programs {
 	t.Helper()
-	if os.Getenv("HOLDFAST_TEST_CONSUL") == "" {
-		t.Skip("HOLDFAST_TEST_CONSUL is not set: make testconsul runs this")
-	}
+	tier.Need(t, tier.Root, tier.Programs, tier.Long)
 	if os.Geteuid() != 0 {
 		t.Skip("network namespaces need root")
 	}
@@ -120,7 +119,7 @@ func findPrograms(t *testing.T) programs {
 // compare runs a cell with Holdfast and then with Consul, and judges the records.
 func compare(t *testing.T, c Cell, p programs) Verdict {
 	t.Helper()
-	repeat := "make testconsul CELL=" + c.String()
+	repeat := fmt.Sprintf("make test-long SUITE=security ARGS=-cell=%s", c)
 	if p.old {
 		if c.Has(AutoEncrypt) || !c.rpcHasTLS() && c.Has(HTTPSMutual) {
 			t.Skip("the cells with auto_encrypt, or with a CA for HTTPS alone, need Consul 1.21 on PATH")

@@ -117,20 +117,16 @@ func (s *site) agentOf(p Party) *agent {
 	panic(fmt.Sprint(p, " was not started"))
 }
 
-// keepLogs writes the configurations and logs of all nodes to a file in the directory HOLDFAST_FAULT_LOGS, if that is set.
+// keepLogs writes the configurations and logs of all nodes to a file among the test's artifacts.
 func (s *site) keepLogs() {
 	s.t.Helper()
-	dir := os.Getenv("HOLDFAST_FAULT_LOGS")
-	if dir == "" {
-		return
-	}
 	var text strings.Builder
 	for _, a := range s.agents {
 		config, err := os.ReadFile(filepath.Join(a.dir, "consul.json"))
 		s.check(err)
 		fmt.Fprintf(&text, "=== %s, %s\n%s\n%s\n", a.Name, a.Party, config, a.Output())
 	}
-	file := filepath.Join(dir, strings.ToLower(fmt.Sprintf("security-%s-%s.log", s.cell, s.name)))
+	file := filepath.Join(s.t.ArtifactDir(), strings.ToLower(fmt.Sprintf("security-%s-%s.log", s.cell, s.name)))
 	s.check(os.WriteFile(file, []byte(text.String()), 0o600))
 	s.t.Logf("the logs of %s are in %s", s.name, file)
 }

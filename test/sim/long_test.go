@@ -4,8 +4,10 @@
 package sim
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
+	"flag"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -22,16 +24,23 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/simdisk"
 )
 
-// TestForLong runs histories until they add up to HOLDFAST_FAULT_VIRTUAL of virtual time, or else for HOLDFAST_FAULT_TIME.
+var (
+	faultTime   = flag.Duration("time", 0, "how long TestForLong runs")
+	virtualTime = flag.Duration("virtual", 0, "how much virtual time TestForLong covers; it overrides -time")
+	firstSeed   = flag.Uint64("seed", 0, "the seed of TestHistory, and the first seed of TestForLong, for which 0 draws one")
+	onlyPhase   = flag.String("phase", "", "restrict the histories to this kind of phase")
+	summaryFile = flag.String("summary", "", "the file to which TestHistory writes its summary")
+)
+
+// TestForLong runs histories until they add up to the virtual time of -virtual, or else for the duration of -time.
 // Each has its own process, so one that fails, panics or stops virtual time does not affect the others.
-//
-//holdfast:suite fault
 func TestForLong(t *testing.T) {
-	r := &runner{t: t, next: judge.EnvNumber(t, "HOLDFAST_FAULT_SEED", uint64(rand.Uint32()))}
-	if os.Getenv("HOLDFAST_FAULT_VIRTUAL") != "" {
-		r.virtual = judge.EnvDuration(t, "HOLDFAST_FAULT_VIRTUAL")
-	} else {
-		r.end = time.Now().Add(judge.FaultTime(t))
+	if *faultTime == 0 && *virtualTime == 0 {
+		t.Skip("requires -time or -virtual: run make test-long SUITE=fault")
+	}
+	r := &runner{t: t, next: cmp.Or(*firstSeed, 1+uint64(rand.Uint32())), virtual: *virtualTime}
+	if r.virtual == 0 {
+		r.end = time.Now().Add(*faultTime)
 	}
 	t.Parallel()
 	t.Logf("histories in virtual time, starting at seed %d", r.next)
@@ -84,7 +93,7 @@ func (r *runner) nextSeed() (seed uint64, ok bool) {
 
 func (r *runner) run() {
 	for seed, ok := r.nextSeed(); ok; seed, ok = r.nextSeed() {
-		sum, err := child(simdisk.TempDir(r.t), seed)
+		sum, err := child(simdisk.TempDir(r.t), r.t.ArtifactDir(), seed)
 		r.mu.Lock()
 		r.sum.Merge(&sum)
 		if err != nil {
@@ -96,16 +105,16 @@ func (r *runner) run() {
 }
 
 // child runs one history in a separate process. Its error lists the findings and the path of the journal.
-func child(dir string, seed uint64) (sum judge.Summary, err error) {
+func child(dir, logs string, seed uint64) (sum judge.Summary, err error) {
 	defer func() { err = errors.Join(err, os.RemoveAll(dir)) }()
 	self, err := os.Executable()
 	if err != nil {
 		return sum, err
 	}
 	file := filepath.Join(dir, "summary")
-	cmd := exec.Command(self, "-test.run=^TestHistories$", "-test.v", "-test.timeout=0")
-	cmd.Env = append(os.Environ(), "TMPDIR="+dir, fmt.Sprint("HOLDFAST_FAULT_SEED=", seed), "HOLDFAST_FAULT_COUNT=1",
-		"HOLDFAST_FAULT_TRACE=1", "HOLDFAST_FAULT_SUMMARY="+file)
+	cmd := exec.Command(self, "-test.run=^TestHistory$", "-test.v", "-test.timeout=0",
+		fmt.Sprint("-seed=", seed), "-phase="+*onlyPhase, "-summary="+file)
+	cmd.Env = append(os.Environ(), "TMPDIR="+dir, "HOLDFAST_FAULT_TRACE=1")
 	out, err := cmd.CombinedOutput()
 	if b, rerr := os.ReadFile(file); rerr == nil {
 		_ = json.Unmarshal(b, &sum) // an error only makes the summary incomplete
@@ -113,7 +122,7 @@ func child(dir string, seed uint64) (sum judge.Summary, err error) {
 	if err == nil {
 		return sum, nil
 	}
-	place, perr := filepath.Abs(filepath.Join(os.Getenv("HOLDFAST_FAULT_LOGS"), fmt.Sprintf("fault-%d.log", seed)))
+	place, perr := filepath.Abs(filepath.Join(logs, fmt.Sprintf("fault-%d.log", seed)))
 	if perr == nil {
 		perr = os.WriteFile(place, out, 0o600)
 	}
@@ -123,5 +132,5 @@ func child(dir string, seed uint64) (sum judge.Summary, err error) {
 			why = append(why, "  "+strings.TrimSpace(line))
 		}
 	}
-	return sum, errors.Join(fmt.Errorf("%w\n%s\n  what happened: %s\n  again: make fault FAULT_SEED=%d", err, strings.Join(why, "\n"), place, seed), perr)
+	return sum, errors.Join(fmt.Errorf("%w\n%s\n  what happened: %s\n  again: go test ./test/sim -v -failfast -count 5 -run TestHistory -seed %d", err, strings.Join(why, "\n"), place, seed), perr)
 }

@@ -40,12 +40,20 @@ func TestMain(m *testing.M) {
 // mustHold fails the test if the judge has a finding.
 func mustHold(t *testing.T, s schedule.Schedule) judge.Summary {
 	t.Helper()
-	t.Logf("To run this schedule again, save it and use make sim SCHEDULE=FILE:\n%v", s)
+	t.Logf("To run this schedule again, save it and use go test ./test/sim -v -run TestKept -schedule FILE:\n%v", s)
 	result := Run(t, s)
 	if result.Findings != "" {
 		t.Error(result.Findings)
 	}
 	return result.Summary
+}
+
+// oneIfShort returns the first case with -short, and otherwise all of them.
+func oneIfShort[T any](cases []T) []T {
+	if testing.Short() {
+		return cases[:1]
+	}
+	return cases
 }
 
 // forEachFile runs a subtest for each schedule that matches a pattern.
@@ -71,8 +79,6 @@ func forEachFile(t *testing.T, pattern string, test func(t *testing.T, s schedul
 }
 
 // TestKept runs the schedules in testdata.
-//
-//holdfast:suite sim
 func TestKept(t *testing.T) {
 	forEachFile(t, cmp.Or(*scheduleFile, "testdata/*.txt"), func(t *testing.T, s schedule.Schedule, _ string) {
 		summary := mustHold(t, s)
@@ -97,15 +103,13 @@ func TestJudgeFinds(t *testing.T) {
 }
 
 // TestDiskSweep runs the cells of one bad disk: by default, a selection that has every fault in every situation.
-//
-//holdfast:suite testbaddisk
 func TestDiskSweep(t *testing.T) {
 	sweep := sample.Read(t)
 	cells := sample.Draw(sweep, 200, baddisk.Cells())
 	if sweep.Extent == sample.Default {
 		cells = baddisk.Cover(cells)
 	}
-	for _, cell := range cells {
+	for _, cell := range oneIfShort(cells) {
 		t.Run(cell.String(), func(t *testing.T) {
 			t.Parallel()
 			mustHold(t, generate.Cell(cell))
@@ -120,7 +124,7 @@ func TestSecondEvents(t *testing.T) {
 		sweep, size = sample.Sweep{Extent: sample.Sample}, 6
 		pairs = slices.DeleteFunc(pairs, func(p generate.Pair) bool { return !p.IsBrief() })
 	}
-	for _, pair := range sample.Draw(sweep, size, pairs) {
+	for _, pair := range oneIfShort(sample.Draw(sweep, size, pairs)) {
 		t.Run(pair.String(), func(t *testing.T) {
 			t.Parallel()
 			mustHold(t, generate.Paired(pair))
@@ -135,7 +139,7 @@ func TestStarts(t *testing.T) {
 	if sweep.Extent == sample.Default {
 		all = generate.Starts(1)[69:] // the client node starts first
 	}
-	for i, s := range all {
+	for i, s := range oneIfShort(all) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
 			mustHold(t, s)
@@ -153,7 +157,7 @@ func TestOperations(t *testing.T) {
 		}
 		all = sample.Draw(sweep, 25, all)
 	}
-	for i, s := range all {
+	for i, s := range oneIfShort(all) {
 		t.Run(fmt.Sprint(i), func(t *testing.T) {
 			t.Parallel()
 			mustHold(t, s)
@@ -175,7 +179,7 @@ func TestNeighbours(t *testing.T) {
 	if sweep := sample.Read(t); sweep.Extent != sample.Default {
 		cases = sample.Draw(sweep, 20, generate.Neighbourhoods())
 	}
-	for _, n := range cases {
+	for _, n := range oneIfShort(cases) {
 		t.Run(n.String(), func(t *testing.T) {
 			t.Parallel()
 			if mustHold(t, generate.Beside(n)).Counts[readsBesideNeighbour] == 0 {
@@ -187,7 +191,7 @@ func TestNeighbours(t *testing.T) {
 
 // TestPhases runs one random schedule for each kind of phase.
 func TestPhases(t *testing.T) {
-	for i, phase := range generate.Phases() {
+	for i, phase := range oneIfShort(generate.Phases()) {
 		t.Run(string(phase), func(t *testing.T) {
 			t.Parallel()
 			mustHold(t, generate.Random(uint64(i), 1, phase))
@@ -195,31 +199,25 @@ func TestPhases(t *testing.T) {
 	}
 }
 
-// TestHistories runs HOLDFAST_FAULT_COUNT random schedules of about five minutes, with consecutive seeds from
-// HOLDFAST_FAULT_SEED.
-//
-//holdfast:suite fault-replay
-func TestHistories(t *testing.T) {
-	if os.Getenv("HOLDFAST_FAULT_SEED") == "" {
-		t.Skip("requires HOLDFAST_FAULT_SEED: run make fault")
+// TestHistory runs the random schedule of -seed, which lasts about five minutes.
+func TestHistory(t *testing.T) {
+	if *firstSeed == 0 {
+		t.Skip("requires -seed")
 	}
-	only := generate.Phase(os.Getenv("HOLDFAST_FAULT_PHASE"))
+	only := generate.Phase(*onlyPhase)
 	if only != "" && !slices.Contains(generate.Phases(), only) {
-		t.Fatalf("HOLDFAST_FAULT_PHASE is %q: use one of %q", only, generate.Phases())
+		t.Fatalf("-phase is %q: use one of %q", only, generate.Phases())
 	}
 	if os.Getenv("GOMAXPROCS") == "" { // threads contend for the bubble's lock, so one is fastest
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(1))
 	}
 	var sum judge.Summary
-	for i := range judge.EnvNumber(t, "HOLDFAST_FAULT_COUNT", 1) {
-		seed := judge.EnvNumber(t, "HOLDFAST_FAULT_SEED", 1) + i
-		t.Run(fmt.Sprint(seed), func(t *testing.T) { sum.Merge(new(mustHold(t, generate.Random(seed, 4, only)))) })
-	}
+	t.Run(fmt.Sprint(*firstSeed), func(t *testing.T) { sum = mustHold(t, generate.Random(*firstSeed, 4, only)) })
 	t.Log(&sum)
-	if file := os.Getenv("HOLDFAST_FAULT_SUMMARY"); file != "" {
+	if *summaryFile != "" {
 		b, err := json.Marshal(sum)
 		if err == nil {
-			err = os.WriteFile(file, b, 0o600)
+			err = os.WriteFile(*summaryFile, b, 0o600)
 		}
 		if err != nil {
 			t.Error(err)

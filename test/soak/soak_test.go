@@ -1,15 +1,16 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build long
+
 package soak
 
 import (
+	"flag"
 	"fmt"
 	"math"
-	"os"
 	"runtime"
 	"slices"
-	"strconv"
 	"testing"
 	"time"
 
@@ -27,17 +28,14 @@ type scale float64
 
 func (s scale) of(count int) int { return int(math.Ceil(float64(s) * float64(count))) }
 
+var scaleFlag = flag.Float64("scale", 1, "the fraction of each bound that one round covers, such as 0.05")
+
 func scaleOf(t *testing.T) scale {
 	t.Helper()
-	text := os.Getenv("HOLDFAST_SOAK")
-	if text == "" {
-		t.Skip("make soak runs this")
+	if *scaleFlag <= 0 {
+		t.Fatalf("-scale %v: use a positive number, such as 1 or 0.05", *scaleFlag)
 	}
-	s, err := strconv.ParseFloat(text, 64)
-	if err != nil || s <= 0 {
-		t.Fatalf("HOLDFAST_SOAK=%s: use a positive number, such as 1 or 0.05", text)
-	}
-	return scale(s)
+	return scale(*scaleFlag)
 }
 
 func must(t *testing.T, err error) {

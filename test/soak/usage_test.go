@@ -1,10 +1,11 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build long
+
 package soak
 
 import (
-	"cmp"
 	"fmt"
 	"io/fs"
 	"net/http"
@@ -121,7 +122,7 @@ func age(t *testing.T, s scale, round func(), resources ...resource) {
 
 func saveProfiles(t *testing.T, round int) {
 	t.Helper()
-	dir := cmp.Or(os.Getenv("HOLDFAST_SOAK_PROFILES"), t.TempDir())
+	dir := t.ArtifactDir()
 	for _, kind := range []string{"heap", "goroutine"} {
 		file, err := os.Create(filepath.Join(dir, fmt.Sprintf("%s.%s.%d.pprof", t.Name(), kind, round)))
 		must(t, err)

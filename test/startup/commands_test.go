@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && programs
 
 package startup
 
@@ -27,6 +27,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/operator"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/snapshot"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // A trial runs the command with that name, and checks that it has reached the changed server.
@@ -139,20 +140,20 @@ func TestCommandsAfterAChange(t *testing.T) {
 	if !slices.Equal(exist, listed) {
 		t.Fatalf("give each command one row in harmless, disruptive or untried\ncommands: %q\nrows:     %q", exist, listed)
 	}
-	if testing.Short() {
-		t.Skip("-short: only the sweep restarts clusters")
-	}
+	tier.Need(t, tier.Long)
 	t.Parallel()
 	groups := map[string]map[string]trial{"harmless": harmless}
 	histories := []string{"moved"}
-	if sample.Read(t).Extent != sample.Default {
+	sweep := sample.Read(t)
+	if sweep.Extent != sample.Default {
 		histories = slices.Sorted(maps.Keys(changes))
 		for name, try := range disruptive {
 			groups[name] = map[string]trial{name: try}
 		}
 	}
-	for _, history := range histories {
-		for group, trials := range groups {
+	for _, history := range sample.Draw(sweep, 1, histories) {
+		for _, group := range sample.Draw(sweep, 1, slices.Sorted(maps.Keys(groups))) {
+			trials := groups[group]
 			t.Run(history+"/"+group, func(t *testing.T) {
 				t.Parallel()
 				c := newSite(t).startChanged(changes[history])

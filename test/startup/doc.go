@@ -13,10 +13,10 @@
 // node starts once the previous one responds. Every node must then serve the data and know the others' addresses, and no name
 // or ID may have changed.
 //
-// "make teststartup" runs the 72 combinations of kept, new and swapped addresses, the same for host names, TLS, default deny,
-// and retry_join or join. Each of the 24 orders occurs three times in the first start, and three times in the second. Without
-// the target, the test runs two cases. It needs root or user namespaces, to set host names.
+// The release tier runs the 72 combinations of kept, new and swapped addresses, the same for host names, TLS, default deny,
+// and retry_join or join. Each of the 24 orders occurs three times in the first start, and three times in the second. The
+// full tier runs two cases, and the suite startup draws one at night. It needs root or user namespaces, to set host names.
 //
-// The target also tries every command of an operator after a server has moved or was replaced. A new command needs a row in
+// The release tier also tries every command of an operator after a server has moved or was replaced. A new command needs a row in
 // TestCommandsAfterAChange.
 package startup

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && programs
 
 package startup
 
@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 func addressesOf(all ...*machine) (addresses []string) {
@@ -67,9 +68,7 @@ func TestForeignStore(t *testing.T) {
 
 // The servers of a list without names are numbered by their addresses, and keep their numbers if they swap those.
 func TestNumberedServersSwapAddresses(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: only the sweep restarts clusters")
-	}
+	tier.Need(t, tier.Long)
 	t.Parallel()
 	s := newSite(t)
 	var all []*machine
@@ -139,9 +138,7 @@ func (m *machine) awaitSaved(other *machine) {
 
 // An empty replacement cannot be admitted without a quorum, and must not keep out the server that restores it.
 func TestServerReturnsDespiteReplacement(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: only the sweep restarts clusters")
-	}
+	tier.Need(t, tier.Long)
 	t.Parallel()
 	s := newSite(t)
 	all := s.startDiscovered()
@@ -163,9 +160,7 @@ func TestServerReturnsDespiteReplacement(t *testing.T) {
 
 // Two servers swap their addresses while the third keeps running. In between, one address stands for both.
 func TestServersSwapUnderRunningServer(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: only the sweep restarts clusters")
-	}
+	tier.Need(t, tier.Long)
 	t.Parallel()
 	all := newSite(t).startDiscovered()
 	a, b, running := all[0], all[1], all[2]
@@ -185,9 +180,7 @@ func TestServersSwapUnderRunningServer(t *testing.T) {
 // A client node that keeps running follows servers that swap their addresses. A server that has lost its store then
 // returns at an address that raft's configuration still has for another one.
 func TestServersMoveUnderClientNode(t *testing.T) {
-	if testing.Short() {
-		t.Skip("-short: only the sweep restarts clusters")
-	}
+	tier.Need(t, tier.Long)
 	t.Parallel()
 	s := newSite(t)
 	all := s.startDiscovered()

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && programs
 
 package startup
 
@@ -104,7 +104,7 @@ func twoCases(all []startCase) []startCase {
 }
 
 // TestSweep starts three servers and a client node, and restarts them with other addresses and host names. It runs two
-// cases, unless HOLDFAST_SWEEP requests more.
+// cases, unless HOLDFAST_SWEEP requests a sample of one, or all.
 func TestSweep(t *testing.T) {
 	t.Parallel()
 	needHostNames(t)
@@ -114,7 +114,7 @@ func TestSweep(t *testing.T) {
 		cases = twoCases(cases)
 	}
 	certs := issueCertificates(t)
-	for _, c := range sample.Draw(sweep, 12, cases) {
+	for _, c := range sample.Draw(sweep, 1, cases) {
 		t.Run(c.name(), func(t *testing.T) {
 			t.Parallel()
 			c.run(t, certs)

@@ -57,7 +57,7 @@ func New(t testing.TB, example string) *Dir {
 	tf := &Dir{Path: t.TempDir()}
 	var err error
 	if tf.program, err = exec.LookPath(cmp.Or(os.Getenv("TF_ACC_TERRAFORM_PATH"), "terraform")); err != nil {
-		t.Skip("requires terraform; run make testvm: ", err)
+		t.Skip("requires terraform on PATH: ", err)
 	}
 	holdfast := Built(t)
 	if _, err := os.Stat(filepath.Join(filepath.Dir(holdfast), "terraform-provider-holdfast")); err != nil {

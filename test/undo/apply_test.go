@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const prefixConfig = `
@@ -33,7 +34,7 @@ resource "holdfast_kv_prefix" "config" {
 
 // TestPrintedUndoOfAnApply is TestPrintedUndo for an apply of the provider with the values of another environment.
 func TestPrintedUndoOfAnApply(t *testing.T) {
-	requireSuite(t)
+	tier.Need(t, tier.Programs, tier.Long)
 	tf := terraform.New(t, "resources/holdfast_kv_prefix")
 	s := newSite(t, cluster.Options{Stores: 2}, nil)
 	s.must(os.Remove(filepath.Join(tf.Path, "resource.tf")))

@@ -21,17 +21,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-func requireSuite(t *testing.T) {
-	if os.Getenv("HOLDFAST_TEST_UNDO") == "" {
-		t.Skip("HOLDFAST_TEST_UNDO is not set: make testundo runs this")
-	}
-}
-
 func newProgramSite(t *testing.T) *site {
-	requireSuite(t)
+	tier.Need(t, tier.Programs, tier.Long)
 	return newSite(t, cluster.Options{Servers: 1}, nil)
 }
 

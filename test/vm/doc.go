@@ -43,13 +43,13 @@
 //
 // # Running the tests
 //
-// "make testvm" tests disk discovery, hot-plugging, growth, stalls and power failures in QEMU guests, and runs holdfast
+// The suite vm tests disk discovery, hot-plugging, growth, stalls and power failures in QEMU guests, and runs holdfast
 // provision and examples/ssh on them. It takes an hour on two cores without KVM (HOLDFAST_VM_ACCEL=kvm). The first run caches a
 // 450 MB image.
 //
-//	make testvm VM_ARGS="-run Cluster/reboot"    # selected tests
-//	make testvm-gce                              # examples/gce on QEMU guests
+//	make test-long SUITE=vm ARGS="-v -run Cluster/reboot"                 # selected tests
+//	make test-long SUITE=vm ARGS="-short -run 'MachineAgent|Failover'"    # provisioning, foreign disks, a reboot and a disk stall
+//	make test-long SUITE=gce-vm                                           # examples/gce on QEMU guests
 //
-// "make testvm-short" covers provisioning, foreign disks, a reboot and a disk stall. The release tier includes "make testvm".
-// Also run it after a change to provisioning or disks.
+// The release tier includes both suites. Also run them after a change to provisioning or disks.
 package vm

@@ -32,8 +32,6 @@ WantedBy=multi-user.target
 
 // TestFailover stalls the data disk of an engine in its own unit, as the walkthrough does, for less and for more than
 // max_sync_duration.
-//
-//holdfast:suite testvm-short
 func TestFailover(t *testing.T) {
 	m := start(t, Config{Image: image(t), Name: "engine", Disks: []Disk{
 		{Kind: NVMe, Serial: "data", Size: 10 * GiB},

@@ -95,7 +95,7 @@ func Cached(ctx context.Context, key string, fill func(ctx context.Context, work
 func Need(programs ...string) error {
 	for _, p := range programs {
 		if _, err := exec.LookPath(p); err != nil {
-			return fmt.Errorf("%w: %s is not installed (as root: make deps-vm deps-containers)", ErrMissing, p)
+			return fmt.Errorf("%w: %s is not installed (as root: scripts/deps.sh vm containers)", ErrMissing, p)
 		}
 	}
 	return nil

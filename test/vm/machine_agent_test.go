@@ -118,8 +118,6 @@ func (g *guest) until(what string, yes func() bool) {
 }
 
 // TestMachineAgent provisions a machine as a node without Terraform, and removes the node again.
-//
-//holdfast:suite testvm-short
 func TestMachineAgent(t *testing.T) {
 	t.Parallel() // with TestMachine: each machine uses one CPU, and neither test is sensitive to timing
 	g := &guest{start(t, Config{Image: image(t), Name: "node", CPUs: 1, Disks: []Disk{

@@ -16,15 +16,14 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
-// image builds the image. It skips the test unless HOLDFAST_TEST_VM is set and the prerequisites are installed.
+// image builds the image. It skips the test unless it has all three build tags and the prerequisites are installed.
 func image(t *testing.T) Image {
 	t.Helper()
-	if os.Getenv("HOLDFAST_TEST_VM") == "" {
-		t.Skip("requires virtual machines; run make testvm or set HOLDFAST_TEST_VM=1")
-	}
+	tier.Need(t, tier.Root, tier.Programs, tier.Long)
 	began := time.Now()
 	i, err := Build(t.Context())
 	if errors.Is(err, ErrMissing) {

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-//go:build linux
+//go:build linux && root && programs && long
 
 package wine
 
@@ -72,7 +72,7 @@ var boot = sync.OnceValue(func() error {
 func needWine(t *testing.T) {
 	t.Helper()
 	if !sandbox.Inside() {
-		t.Skip("requires root and the binary for Windows; run make testwine")
+		t.Skip("requires root and the binary for Windows; run make test-long SUITE=wine")
 	}
 	if err := boot(); err != nil {
 		t.Fatal(err)

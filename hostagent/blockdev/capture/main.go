@@ -6,7 +6,7 @@
 // Command capture records everything that block device discovery reads on this machine, and lsblk's output, in a txtar
 // file for the tests:
 //
-//	make capture OUT=hostagent/blockdev/testdata/NAME.txtar
+//	go run ./hostagent/blockdev/capture hostagent/blockdev/testdata/NAME.txtar
 //
 // Run it as root if blkid has to read devices. Without lsblk the machine is still recorded, but the tests have no
 // output to compare with. The file contains the machine's serial numbers, labels and UUIDs, so review it before you

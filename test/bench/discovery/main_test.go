@@ -23,7 +23,7 @@ import (
 // smallest returns the options of the smallest size, without Consul. It checks afterwards that no process or file remains.
 func smallest(t *testing.T) options {
 	if testing.Short() {
-		t.Skip("too slow for -short: make testdiscovery runs this")
+		t.Skip("too slow for -short: make test-long SUITE=discovery runs this")
 	}
 	o, err := parse([]string{
 		"-holdfast", cmp.Or(os.Getenv("HOLDFAST_BINARY"), "../../../bin/holdfast"), "-systems", holdfastName, "-size", "100", "-keys", "200", "-runs", "1", "-duration", "10ms",

@@ -53,7 +53,7 @@ func TestParseRefusesUnknownInput(t *testing.T) {
 // Holdfast serves every workload at a fifth of its size, and the run leaves nothing behind.
 func TestPeaks(t *testing.T) {
 	if testing.Short() {
-		t.Skip("too slow for -short: make testdiscovery runs this")
+		t.Skip("too slow for -short: make test-long SUITE=discovery runs this")
 	}
 	under := "busy"
 	if cgroup.Check() == nil {

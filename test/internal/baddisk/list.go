@@ -12,18 +12,20 @@
 // Each cell is a schedule for three servers with default raft timing. Its name has six parts: the fault, the place, the
 // situation, the role, the backend and the failover mode.
 //
-//	make testbaddisk                               # all 3,300 cells, at about a second of CPU time each
-//	make testbaddisk CELLS=truncated/journal       # a pattern for each part, as for go test -run
-//	HOLDFAST_SWEEP=all HOLDFAST_FAULT_TRACE=debug go test ./test/sim -v -run TestDiskSweep/stall/data-disk/all-up/leader/wal/side-disk
+//	export HOLDFAST_SWEEP=all
+//	go test ./test/sim -timeout 3h -run TestDiskSweep          # all 3,300 cells, at about a second of CPU time each
+//	go test ./test/sim -run TestDiskSweep/truncated/journal    # a pattern for each part
+//	HOLDFAST_FAULT_TRACE=debug go test ./test/sim -v -run TestDiskSweep/stall/data-disk/all-up/leader/wal/side-disk
 //
 // Cells and second events without a damaged file, and a quarter of the random schedules, change no cluster setting
 // (no-settings). A cell also fails if its fault had no effect, and another test fails if a partition has a kind of file that is
-// not listed. "make test" runs a fixed selection that has every value, and every fault in every situation.
+// not listed. The full tier runs a fixed selection that has every value, and every fault in every situation.
 //
 // Combinations that can have no effect are left out, such as a slow side disk that is idle. Files that no log backend reads,
 // other than the journal, get every pair of a role, a backend and a mode instead of all eight combinations.
 //
-// "make testbaddisk-processes" draws one cell for each fault, or runs CELLS, with real processes, TLS and ext4 on devices that
+// The suite baddisk draws one cell at night, and one for each fault in the release tier. With -every-cell, -run selects them.
+// They run with real processes, TLS and ext4 on devices that
 // stall and lose power. Read errors, write errors and a read-only disk are injected inside the process. It allows 30 s for an
 // outage, because the machine may be busy. For the same reason, the server that returns late after a power cut is started in
 // advance and suspended, so only the simulator tests exactly how long the others wait for it.

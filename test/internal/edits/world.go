@@ -24,12 +24,12 @@
 // Each seed runs in three shapes: gce, ssh, and foreign, in which another provider deletes and creates the machines first, as
 // in the AWS and Azure modules.
 //
-//	make testedits                             # 50 seeds; the full tier runs three short sequences
-//	make testedits SHAPE=gce SEED=7 SEEDS=1    # a failure prints its seed and history
-//	make testedits-terraform SHAPE=gce SEED=7  # the first three of those edits, with real machines
+//	make test-long SUITE=edits TIER=release                                    # 50 seeds; the full tier runs three short sequences
+//	make test-long SUITE=edits ARGS="-run TestEdits/gce -seed 7 -seeds 1"      # a failure prints its seed and history
+//	make test-long SUITE=gce-faults ARGS="-run TestEdits -shape gce -seed 7"   # the first three of those edits, with real machines
 //
-// "make testedits" also runs a tour without faults, which makes each change of disks, logins, secrets, keys and the pool once.
-// SEED=0 selects it for "make testedits-terraform".
+// The suite edits also runs a tour without faults, which makes each change of disks, logins, secrets, keys and the pool once.
+// The seed 0 selects it for real machines.
 //
 // The model runs the real provider and platforms in virtual time, against the emulator and simulated machines. Its agents,
 // engines and raft membership are simplified: there is one partition, and disks never fail. A seed fixes the edits and faults,

@@ -15,6 +15,9 @@ import (
 	"strings"
 )
 
+// allTags selects every test file.
+const allTags = "root,programs,long"
+
 // A goPackage is a part of the output of go list.
 type goPackage struct {
 	ImportPath   string
@@ -31,7 +34,7 @@ type graph struct {
 }
 
 func loadGraph(goCommand string) (graph, error) {
-	cmd := exec.Command(goCommand, "list", "-json=ImportPath,Module,Imports,TestImports,XTestImports", "./...")
+	cmd := exec.Command(goCommand, "list", "-tags", allTags, "-json=ImportPath,Module,Imports,TestImports,XTestImports", "./...")
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	if err != nil {

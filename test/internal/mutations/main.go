@@ -31,8 +31,9 @@ func run() error {
 	logs := flag.String("logs", "bin/mutations", "the `directory` for the output of the tests")
 	reach := flag.Int("reach", 0, "try only this `number` of the nearest packages in each tier; 0 tries all")
 	short := flag.String("short", "", "the `packages` of the short tier")
-	full := flag.String("full", "", "the `packages` whose long form runs in the full tier")
+	full := flag.String("full", "", "the `packages` of the full tier")
 	nightly := flag.String("nightly", "", "the `packages` whose long form runs in the nightly tier")
+	processes := flag.String("processes", "", "the `packages` whose long form starts real processes")
 	flag.Parse()
 
 	selected, err := named(flag.Args())
@@ -45,8 +46,9 @@ func run() error {
 	}
 	tiers := []tier{
 		{name: "short", packages: strings.Fields(*short), short: true, timeout: 10 * time.Minute},
-		{name: "full", packages: strings.Fields(*full), needsBinary: true, timeout: 25 * time.Minute},
-		{name: "nightly", packages: strings.Fields(*nightly), sweep: sample.Sample, needsBinary: true, timeout: time.Hour},
+		{name: "full", packages: strings.Fields(*full), tags: "root,programs", needsBinary: true, timeout: 25 * time.Minute},
+		{name: "nightly", packages: strings.Fields(*nightly), tags: "long", sweep: sample.Sample, needsBinary: true, timeout: time.Hour},
+		{name: "processes", packages: strings.Fields(*processes), tags: allTags, sweep: sample.All, needsBinary: true, timeout: time.Hour},
 	}
 	return report(search{goCommand: *goCommand, graph: packages, tiers: tiers, reach: *reach}, selected, *logs)
 }
@@ -69,7 +71,7 @@ func report(s search, selected []mutation, logs string) error {
 			fmt.Printf("%-17s NOT CAUGHT: %v\n", m.name, err)
 		} else {
 			byTier[found.tier]++
-			fmt.Printf("%-17s %-8s %s\n", m.name, found.tier, found.test)
+			fmt.Printf("%-17s %-9s %s\n", m.name, found.tier, found.test)
 		}
 		if err := log.Close(); err != nil {
 			return err

@@ -22,10 +22,11 @@ var (
 	errBroken   = errors.New("a test also fails without the mutation")
 )
 
-// A tier describes how a tier of make/tiers.mk tests its packages.
+// A tier describes how a tier of make/test.mk tests its packages.
 type tier struct {
 	name        string
 	packages    []string // import paths
+	tags        string
 	short       bool
 	sweep       sample.Extent
 	needsBinary bool          // some of its tests run HOLDFAST_BINARY

@@ -78,7 +78,8 @@ func (v *variant) test(t tier, importPath, pattern string) (outcome, error) {
 		}
 		v.hasBinary = true
 	}
-	cmd := v.command("test", "-vet=off", "-json", "-failfast", "-timeout", t.timeout.String(), fmt.Sprint("-short=", t.short), "-run", pattern, importPath)
+	cmd := v.command("test", "-vet=off", "-json", "-failfast", "-tags", t.tags,
+		"-timeout", t.timeout.String(), fmt.Sprint("-short=", t.short), "-run", pattern, importPath)
 	cmd.Env = append(cmd.Env, "HOLDFAST_SWEEP="+string(t.sweep))
 	events, exit := cmd.Output()
 	result, err := readEvents(events, v.log)

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // Sessions that expire together are invalidated without a pause, and a write waits for only one batch of them. The test
@@ -17,7 +18,7 @@ import (
 func TestMassExpiryYieldsToWrites(t *testing.T) {
 	const ttl, batch = 10 * time.Second, 256
 	sessions := 10_000
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		sessions = 2000
 	}
 	bubble(t, func(t *testing.T, l *testLeader) {

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // A listRoute is a list with a filter that selects some of it.
@@ -91,7 +92,7 @@ func (l listRoute) read(t *testing.T, e *Endpoints, query string, maxCost int) s
 // separately. The test fails if representative keeps a sight whose mask differs.
 func TestListsEqualListsFromScratch(t *testing.T) {
 	for seed, tc := range []struct{ nodes, cacheBytes, steps int }{{4, 0, 120}, {12, 100 << 10, 40}, {100, 0, 20}} {
-		if !testing.Short() {
+		if tier.Has(tier.Long) {
 			tc.steps *= 8
 		}
 		random := rand.New(rand.NewPCG(uint64(seed), 1))
@@ -129,7 +130,7 @@ func TestListsEqualListsFromScratch(t *testing.T) {
 // It fails if lists.List.At ignores the journal, or if choose ignores previous.
 func TestWorkFollowsTheChange(t *testing.T) {
 	for _, route := range listRoutes {
-		if testing.Short() && route.name != "catalog/services" {
+		if !tier.Has(tier.Long) && route.name != "catalog/services" {
 			continue
 		}
 		t.Run(route.name, func(t *testing.T) {

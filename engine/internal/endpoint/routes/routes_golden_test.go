@@ -41,8 +41,6 @@ var oddPaths = strings.Fields(`/ /ui /ui/x /v1/x /v1/kv /v1/txn/ /v1/queryx /v1/
 
 // TestRouteDecisions records how every layer treats each route and method. Review a change of the golden file as a
 // change of access control. frontend.TestRouteLatencyKinds reads the requests from it.
-//
-//holdfast:suite generate
 func TestRouteDecisions(t *testing.T) {
 	var got strings.Builder
 	record := func(path string, methods ...string) {

@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 type lanSocket struct {
@@ -61,9 +63,7 @@ func (s *lanSocket) Close() error {
 
 // The pool is too large for its connections to be reused, as the second half shows.
 func TestProbesNeedNoHandshakes(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it runs 45 members")
-	}
+	tier.Need(t, tier.Long) // it runs 45 members
 	onLAN(t, func(t *testing.T, l *lan) {
 		l.hasUDP = func(string) bool { return true }
 		a := l.start("a", "consul")

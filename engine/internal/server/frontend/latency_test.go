@@ -42,8 +42,6 @@ func TestRequestsAreTimedByKind(t *testing.T) {
 var update = flag.Bool("update", false, "rewrite golden files")
 
 // TestRouteLatencyKinds records the kind of each request of routes.TestRouteDecisions.
-//
-//holdfast:suite generate
 func TestRouteLatencyKinds(t *testing.T) {
 	requests, err := os.ReadFile("../../endpoint/routes/testdata/routes.golden")
 	if err != nil {

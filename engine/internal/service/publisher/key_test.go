@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 type withoutACLs struct{ Access }
@@ -144,9 +145,7 @@ func TestKeyLimits(t *testing.T) {
 
 // Below level 12, an eviction raises the index of every prefix.
 func TestRefreshFollowsEvictions(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it deletes 66,000 keys")
-	}
+	tier.Need(t, tier.Long) // it deletes 66,000 keys
 	f := newKeyFixture(t, formatlevel.V11)
 	s := f.connect(viewproto.Prefix, "quiet/")
 	for round := range 66 {

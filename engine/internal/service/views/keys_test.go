@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const (
@@ -269,7 +270,7 @@ func TestRandomKeyHistories(t *testing.T) {
 		c.setToken("some", readKeys, nil)
 		c.commit(kv.NewSession(&kv.Session{ID: "s"}), nil)
 		steps := 200
-		if testing.Short() {
+		if !tier.Has(tier.Long) {
 			steps = 40
 		}
 		for step := range steps {

@@ -12,7 +12,7 @@ import (
 const rulesHeader = `# Alerts for holdfast clusters. Severities: critical pages an operator, warning can
 # wait for working hours. RUNBOOK.md has a section for each alert.
 #
-# "make generate" writes this file from internal/alerts, and "make monitoring" tests it.
+# "make generate" writes this file from internal/alerts, and "make test-long SUITE=monitoring" tests it.
 groups:
 `
 

@@ -19,8 +19,6 @@ import (
 
 // TestRefused checks the messages for invalid files. `make generate` rewrites the expected
 // output. In the input, \r, \0, \ufeff and \xff are escape sequences.
-//
-//holdfast:suite generate
 func TestRefused(t *testing.T) {
 	datadriven.RunTest(t, "testdata/refused", func(t *testing.T, d *datadriven.TestData) string {
 		text := strings.NewReplacer(`\r`, "\r", `\0`, "\x00", `\ufeff`, "\ufeff", `\xff`, "\xff").Replace(d.Input)

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
@@ -142,7 +143,7 @@ func firstBlocked(n emulator.Network, flows []flow) error {
 // It fails if planRules omits covering or alsoAdmitting.
 func TestEditsKeepMachinesConnected(t *testing.T) {
 	seeds := uint64(10)
-	if testing.Short() {
+	if !tier.Has(tier.Long) {
 		seeds = 1
 	}
 	for seed := range seeds {

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const (
@@ -216,7 +217,7 @@ func TestEvidenceSweep(t *testing.T) {
 		{name: "local SSD", released: true, servers: []string{"a"}, changes: []func(*Config){onSSD}},
 		{name: "three servers", servers: []string{"a", "b", "c"}, changes: []func(*Config){onSSD}},
 	} {
-		if testing.Short() && !layout.short {
+		if !tier.Has(tier.Long) && !layout.short {
 			continue
 		}
 		t.Run(layout.name, func(t *testing.T) {
@@ -229,7 +230,7 @@ func TestEvidenceSweep(t *testing.T) {
 			try := func(what string, sampled bool, damage func(), check func(planned []string, err error)) {
 				cases++
 				for i, restore := range []bool{true, false} {
-					if testing.Short() && (sampled && cases%8 != 0 || (cases/8+i)%2 == 1) {
+					if !tier.Has(tier.Long) && (sampled && cases%8 != 0 || (cases/8+i)%2 == 1) {
 						continue
 					}
 					what := fmt.Sprintf("%s, restore_from %t", what, restore)

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // fault is one way in which a call fails.
@@ -169,7 +170,7 @@ func TestFaultSweep(t *testing.T) {
 			n := 0
 			for i, place := range places {
 				for j, f := range faults {
-					if testing.Short() && (i+j)%8 != 0 {
+					if !tier.Has(tier.Long) && (i+j)%8 != 0 {
 						continue
 					}
 					if f.fault.Operation != nil && reads(place.Method) {

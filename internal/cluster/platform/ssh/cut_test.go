@@ -7,8 +7,8 @@ package ssh
 
 import (
 	"errors"
+	"flag"
 	"fmt"
-	"os"
 	"os/exec"
 	"slices"
 	"strings"
@@ -35,15 +35,14 @@ func behind(t *testing.T) (m *machine, r *sshdtest.Relay, through, straight Conf
 	return m, r, through, straight
 }
 
-// everyCut is the environment variable that makes TestCutAnywhere cut at many more points.
-const everyCut = "HOLDFAST_TEST_EVERY_CUT"
+var everyCut = flag.Bool("every-cut", false, "cut the connection at many more points in TestCutAnywhere")
 
 // cuts returns the byte offsets at which to cut a run that sends total bytes. The parameter told has the number of bytes
 // that had been sent at each progress line. Every step gets at least one cut: four before the first line (login, facts,
 // inspection and claim), and one between consecutive lines.
 func cuts(told []int64, total int64) []int64 {
 	at := []int64{0}
-	if os.Getenv(everyCut) != "" {
+	if *everyCut {
 		for n := int64(0); n < 9_000; n += 1_300 {
 			at = append(at, n, total-n-100)
 		}

@@ -33,8 +33,6 @@ type optionValues struct {
 `
 
 // TestGeneratedOptionValues checks that optionValues has a field of the right type for each option.
-//
-//holdfast:suite generate
 func TestGeneratedOptionValues(t *testing.T) {
 	const file = "options_generated.go"
 	text := generatedHead

@@ -20,7 +20,6 @@ var (
 	history = flag.Bool("history", false, "also print the histories that pass")
 )
 
-//holdfast:suite testedits
 func TestEdits(t *testing.T) {
 	defer debug.SetGCPercent(debug.SetGCPercent(400)) // the plugin framework copies its schema for every attribute
 	const short, long = 2, 6                          // edits
@@ -38,11 +37,9 @@ func TestEdits(t *testing.T) {
 }
 
 // TestTour makes the moves that a few seeds would miss.
-//
-//holdfast:suite testedits
 func TestTour(t *testing.T) {
 	if *seeds == 0 {
-		t.Skip("make testedits runs this")
+		t.Skip("requires -seeds, which make test-long SUITE=edits passes")
 	}
 	defer debug.SetGCPercent(debug.SetGCPercent(400))
 	for _, shape := range edits.Shapes {

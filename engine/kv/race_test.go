@@ -1,0 +1,8 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+//go:build race
+
+package kv
+
+func init() { raceDetector = true }
