@@ -57,7 +57,7 @@ func TestEngineUsesVFS(t *testing.T) {
 		"engine/vfs/",
 		"engine/logstore/logstoretest/",
 		// These files are not on a node's disks.
-		"engine/httpapi/server.go",                     // /etc/hosts
+		"engine/internal/server/frontend/hosts.go",     // /etc/hosts
 		"engine/mountinfo/",                            // /proc
 		"engine/internal/server/frontend/listeners.go", // Unix sockets
 		"engine/internal/backup/",                      // the destinations of backups

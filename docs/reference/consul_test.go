@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
 
 // An endpoint is a Consul endpoint with the methods that Consul supports. For a partly supported endpoint, lacks
@@ -178,7 +178,7 @@ func routed(path string) string {
 // missing from consulAPI.
 func consulEndpoints(t *testing.T) string {
 	served, listed := map[string][]string{}, map[string]bool{}
-	for _, r := range httpapi.Routes() {
+	for _, r := range node.Routes() {
 		if strings.HasPrefix(r.Path, "/v1/") && !ours[r.Path] {
 			served[r.Path] = r.Methods
 		}

@@ -18,14 +18,15 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/endpointtest"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 )
 
 // node serves a backend and returns its address.
-func node(t *testing.T, b httpapi.Backend) string {
+func node(t *testing.T, b wiring.Server) string {
 	t.Helper()
-	srv := httptest.NewServer(httpapi.NewHandler(httpapi.Config{Backend: b}))
+	srv := httptest.NewServer(endpointtest.Handler(b, wiring.Config{}))
 	t.Cleanup(srv.Close)
 	return strings.TrimPrefix(srv.URL, "http://")
 }
@@ -60,7 +61,7 @@ func must(t *testing.T, err error) {
 
 func TestKV(t *testing.T) {
 	ctx := t.Context()
-	c := client(t, node(t, httpapitest.NewMemory("p2")))
+	c := client(t, node(t, endpointtest.NewMemory("p2")))
 
 	_, _, err := c.Get(ctx, "none", api.Read{})
 	if !errors.Is(err, api.ErrNotFound) {
@@ -135,7 +136,7 @@ func TestKV(t *testing.T) {
 }
 
 func TestErrorsAreTyped(t *testing.T) {
-	b := httpapitest.NewMemory()
+	b := endpointtest.NewMemory()
 	addr := node(t, b)
 	c := client(t, addr)
 	check := func(err error, status int, text string) {
@@ -151,12 +152,12 @@ func TestErrorsAreTyped(t *testing.T) {
 	check(c.Put(t.Context(), strings.Repeat("k", 600), nil, api.Write{}), 400, "the limit is 512")
 	v := "soon"
 	check(c.SetSettings(t.Context(), map[string]*string{"storage.max_sync_duration": &v}), 400, "not a duration")
-	b.Err = httpapi.ErrNoLeader
+	b.Err = contract.ErrNoLeader
 	check(c.Put(t.Context(), "k", nil, api.Write{}), 500, "No cluster leader")
 }
 
 func TestOperator(t *testing.T) {
-	b := httpapitest.NewMemory()
+	b := endpointtest.NewMemory()
 	b.Raft = api.RaftConfiguration{Index: 3, Servers: []api.RaftServer{{ID: "n1", Address: "127.0.0.1:8300", Voter: true}}}
 	b.Node = api.NodeStores{Node: "n1", Stores: []api.Store{{ID: "s1", Partitions: []api.Partition{{Name: "default", LastContactMS: -1}}}}}
 	c := client(t, node(t, b))
@@ -192,7 +193,7 @@ func TestOperator(t *testing.T) {
 // TestNextAddress checks that reads and writes skip an unreachable node, and that the node that responded is tried
 // first from then on.
 func TestNextAddress(t *testing.T) {
-	dead, alive := closedAddress(t), node(t, httpapitest.NewMemory())
+	dead, alive := closedAddress(t), node(t, endpointtest.NewMemory())
 	var dials atomic.Int32
 	c, err := api.New(api.Config{Addresses: []string{dead, alive}, DialContext: func(ctx context.Context, network, address string) (net.Conn, error) {
 		if address == dead {
@@ -233,7 +234,7 @@ func breaks(t *testing.T, requests *atomic.Int32) string {
 // next node.
 func TestBrokenConnection(t *testing.T) {
 	var requests atomic.Int32
-	b := httpapitest.NewMemory()
+	b := endpointtest.NewMemory()
 	alive := node(t, b)
 	must(t, client(t, alive).Put(t.Context(), "k", []byte("v"), api.Write{}))
 	c := client(t, breaks(t, &requests), alive)
@@ -296,7 +297,7 @@ func TestNewRefuses(t *testing.T) {
 func TestConnectionsAreReused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var conns atomic.Int32
-		store := httpapi.NewHandler(httpapi.Config{Backend: httpapitest.NewMemory()})
+		store := endpointtest.Handler(endpointtest.NewMemory(), wiring.Config{})
 		c := inMemoryServer(t, &http.Server{
 			Handler: http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 				time.Sleep(time.Millisecond)
@@ -325,7 +326,7 @@ func TestConnectionsAreReused(t *testing.T) {
 }
 
 func BenchmarkPut(b *testing.B) {
-	srv := httptest.NewServer(httpapi.NewHandler(httpapi.Config{Backend: httpapitest.NewMemory()}))
+	srv := httptest.NewServer(endpointtest.Handler(endpointtest.NewMemory(), wiring.Config{}))
 	defer srv.Close()
 	c, err := api.New(api.Config{Addresses: []string{srv.URL}})
 	if err != nil {
@@ -347,7 +348,7 @@ func BenchmarkPut(b *testing.B) {
 // TestHeader checks that Config.Header is sent with every request.
 func TestHeader(t *testing.T) {
 	var tokens []string
-	backend := httpapi.NewHandler(httpapi.Config{Backend: httpapitest.NewMemory()})
+	backend := endpointtest.Handler(endpointtest.NewMemory(), wiring.Config{})
 	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		tokens = append(tokens, r.Header.Get("X-Consul-Token"))
 		backend.ServeHTTP(w, r)

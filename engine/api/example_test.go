@@ -12,19 +12,19 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/endpointtest"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // newClient returns a client of an in-memory cluster for the examples. An application would call
 // api.New(api.Config{Addresses: []string{"127.0.0.1:8500"}}).
 func newClient() (c *api.Client, done func()) {
-	backend := httpapitest.NewMemory()
+	backend := endpointtest.NewMemory()
 	if _, err := backend.Apply(context.Background(), "default", kv.Command{Op: kv.OpLevel, Index: kv.LatestLevel()}); err != nil {
 		log.Fatal(err)
 	}
-	srv := httptest.NewServer(httpapi.NewHandler(httpapi.Config{Backend: backend}))
+	srv := httptest.NewServer(endpointtest.Handler(backend, wiring.Config{}))
 	c, err := api.New(api.Config{Addresses: []string{srv.URL}})
 	if err != nil {
 		log.Fatal(err)

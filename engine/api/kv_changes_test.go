@@ -13,18 +13,18 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/endpointtest"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // mixedVersions returns a client whose server ignores the parameters of pages and changes while old is set.
 func mixedVersions(t *testing.T, old *atomic.Bool) *api.Client {
 	t.Helper()
-	b := httpapitest.NewMemory()
+	b := endpointtest.NewMemory()
 	_, err := b.Apply(t.Context(), "default", kv.Command{Op: kv.OpLevel, Index: kv.LatestLevel()})
 	must(t, err)
-	h := httpapi.NewHandler(httpapi.Config{Backend: b})
+	h := endpointtest.Handler(b, wiring.Config{})
 	return inMemory(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if q := r.URL.Query(); old.Load() {
 			for _, name := range []string{"since", "scope", "limit", "after"} {

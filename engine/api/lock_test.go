@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/endpointtest"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 )
 
 // pipes is a listener with in-memory connections, which work with synctest's virtual time.
@@ -82,7 +82,7 @@ func (h *troubled) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 }
 
 func newTroubled() *troubled {
-	return &troubled{Handler: httpapi.NewHandler(httpapi.Config{Backend: httpapitest.NewMemory()})}
+	return &troubled{Handler: endpointtest.Handler(endpointtest.NewMemory(), wiring.Config{})}
 }
 
 func lost(l *api.Lock) bool {

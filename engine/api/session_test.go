@@ -11,12 +11,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/endpointtest"
 )
 
 func TestSessions(t *testing.T) {
 	ctx := t.Context()
-	b := httpapitest.NewMemory("p2")
+	b := endpointtest.NewMemory("p2")
 	b.Node.Node = "n1"
 	c := client(t, node(t, b))
 	id, err := c.SessionCreate(ctx, api.SessionOptions{Name: "worker", TTL: time.Minute, LockDelay: -1, DeleteKeys: true, NodeChecks: []string{}})
@@ -59,7 +59,7 @@ func TestSessions(t *testing.T) {
 
 func TestTxn(t *testing.T) {
 	ctx := t.Context()
-	c := client(t, node(t, httpapitest.NewMemory()))
+	c := client(t, node(t, endpointtest.NewMemory()))
 	pairs, err := c.Txn(ctx, []api.TxnOp{
 		{Verb: api.VerbCheckNotExists, Key: "a"},
 		{Verb: api.VerbSet, Key: "a", Value: []byte("one"), Flags: 3},
@@ -90,7 +90,7 @@ func TestTxn(t *testing.T) {
 // TestWait checks that a blocking query returns on a change or when its wait time expires.
 func TestWait(t *testing.T) {
 	ctx := t.Context()
-	c := client(t, node(t, httpapitest.NewMemory()))
+	c := client(t, node(t, endpointtest.NewMemory()))
 	must(t, c.Put(ctx, "k", []byte("1"), api.Write{}))
 	_, m, err := c.Get(ctx, "k", api.Read{})
 	must(t, err)

@@ -21,7 +21,6 @@ import (
 	"github.com/hashicorp/consul/sdk/freeport"
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
@@ -45,7 +44,7 @@ func newSite(t *testing.T) *site {
 	t.Helper()
 	c := cluster.New(t, cluster.Options{Side: true, Configure: func(cfg *node.Config) {
 		cfg.Timing, cfg.Gossip = node.Timing{HandOverAfter: time.Hour}, &node.Gossip{} // a browser keeps the machine busy
-		cfg.Restrictions.ACL = httpapi.ACLConfig{Enabled: true, Deny: true, InitialManagementToken: rootToken}
+		cfg.Restrictions.ACL = node.ACLConfig{Enabled: true, Deny: true, InitialManagementToken: rootToken}
 	}})
 	c.Leader("default")
 	client, err := node.StartClient(node.Config{

@@ -4,10 +4,14 @@
 package node
 
 import (
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/resolver"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -54,7 +58,41 @@ type (
 	Limits = admission.Limits
 	// Rate is a limit in requests per second.
 	Rate = admission.Rate
+	// Restrictions are the security settings of a node.
+	Restrictions = authz.Restrictions
+	// ACLConfig is the acl block of a node's configuration.
+	ACLConfig = acl.Config
+	// Times limits the durations that clients may request.
+	Times = request.Times
 )
+
+// Types in the methods of Node.
+type (
+	// Consistency is the consistency mode of a read.
+	Consistency = contract.Consistency
+	// Meta holds the values of the X-Consul headers of a read.
+	Meta = contract.Meta
+	// Members are the servers of a partition, as its leader sees them.
+	Members = contract.Members
+	// RestoreOptions select what to restore.
+	RestoreOptions = contract.RestoreOptions
+)
+
+// The consistency modes.
+const (
+	// Default reads are served by the leader under its lease.
+	Default = contract.Default
+	// Consistent reads are served by the leader after a majority has confirmed it.
+	Consistent = contract.Consistent
+	// Stale reads are served from the local state of any server.
+	Stale = contract.Stale
+)
+
+// A Route is a path of the HTTP API, with its methods.
+type Route = routes.Route
+
+// Routes returns every route of the HTTP API except the console.
+func Routes() []Route { return routes.All() }
 
 type (
 	// Client is a client node: it holds no data, and relays requests to the servers.
@@ -83,6 +121,20 @@ func SavedServers(store string) (k KnownServers, err error) { return bootstrap.S
 type DNSOptions = dnsserver.Options
 
 var (
+	// ErrNoLeader means that no leader was found within the retry window.
+	ErrNoLeader = contract.ErrNoLeader
+	// ErrOutcomeUnknown means that a leader received a write and did not respond in time. The write may have been applied.
+	ErrOutcomeUnknown = contract.ErrOutcomeUnknown
+	// ErrNotReady means that the node is starting, catching up or out of service. The request had no effect.
+	ErrNotReady = contract.ErrNotReady
+	// ErrRefused means that the cluster's current state does not allow a request.
+	ErrRefused = contract.ErrRefused
+	// ErrBadArchive is returned by Restore for a snapshot that is corrupt or has an unsupported version.
+	ErrBadArchive = contract.ErrBadArchive
+	// ErrCutOff is returned by List if the rest of a list is unavailable.
+	ErrCutOff = contract.ErrCutOff
+	// ErrNoSession is returned by RenewSession if the session does not exist or has been invalidated.
+	ErrNoSession = contract.ErrNoSession
 	// ErrBusy is returned by Apply and Read if a queue is full. The request had no effect.
 	ErrBusy = contract.ErrBusy
 	// ErrQuota is returned by Apply for a command that would add data beyond Limits.DataQuota. It had no effect.

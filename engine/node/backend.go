@@ -8,18 +8,19 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/history"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Node implements wiring.Server, which includes httpapi.Backend, mostly by delegating to a partition.
+// Node implements wiring.Server, mostly by delegating to a partition.
 var _ wiring.Server = (*Node)(nil)
 
-// Apply implements httpapi.Backend. It returns once the leader has applied the command. Across an election it waits and
+// Apply implements wiring.Server. It returns once the leader has applied the command. Across an election it waits and
 // resends the command with the same ID, so that it is applied once.
 //
 // Errors: ErrNoLeader if no leader received it within the retry window, ErrOutcomeUnknown if one did and never responded,
@@ -31,7 +32,7 @@ func (n *Node) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.
 	}
 	var id kv.ID
 	if cmd.Op != kv.OpStage { // the request's number belongs to the commit
-		id, _ = httpapi.WriteNumber(ctx)
+		id, _ = request.WriteNumber(ctx)
 	}
 	cmd = cmd.With(n.partitions[0].State().Settings(), p.State().Level())
 	res, err := p.Write(ctx, cmd, replica.Relayed{ID: id, Retried: relay.Retried(ctx)})
@@ -43,17 +44,17 @@ func (n *Node) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.
 	return res, err
 }
 
-// Read implements httpapi.Backend. Use List to read a long list in pages.
-func (n *Node) Read(ctx context.Context, partition string, q kv.Query, c httpapi.Consistency) (kv.Answer, httpapi.Meta, error) {
+// Read implements wiring.Server. Use List to read a long list in pages.
+func (n *Node) Read(ctx context.Context, partition string, q kv.Query, c contract.Consistency) (kv.Answer, contract.Meta, error) {
 	p, err := n.partition(partition)
 	if err != nil {
-		return kv.Answer{}, httpapi.Meta{}, err
+		return kv.Answer{}, contract.Meta{}, err
 	}
 	return p.Read(ctx, q, c)
 }
 
-// List implements httpapi.Lister.
-func (n *Node) List(ctx context.Context, partition string, q kv.Query, c httpapi.Consistency, page func(kv.Answer, httpapi.Meta) error) error {
+// List implements wiring.Server.
+func (n *Node) List(ctx context.Context, partition string, q kv.Query, c contract.Consistency, page func(kv.Answer, contract.Meta) error) error {
 	p, err := n.partition(partition)
 	if err != nil {
 		return err
@@ -61,16 +62,16 @@ func (n *Node) List(ctx context.Context, partition string, q kv.Query, c httpapi
 	return p.List(ctx, q, c, page)
 }
 
-// Keyspace implements httpapi.KeyReader.
-func (n *Node) Keyspace(ctx context.Context, partition, prefix string, c httpapi.Consistency, maxLag time.Duration) (kv.Keyspace, httpapi.Meta, error) {
+// Keyspace implements wiring.Server.
+func (n *Node) Keyspace(ctx context.Context, partition, prefix string, c contract.Consistency, maxLag time.Duration) (kv.Keyspace, contract.Meta, error) {
 	p, err := n.partition(partition)
 	if err != nil {
-		return kv.Keyspace{}, httpapi.Meta{}, err
+		return kv.Keyspace{}, contract.Meta{}, err
 	}
 	return p.Keyspace(ctx, prefix, c, maxLag)
 }
 
-// Lineage implements httpapi.KeyReader.
+// Lineage implements wiring.Server.
 func (n *Node) Lineage(partition string) string {
 	p, err := n.partition(partition)
 	if err != nil {
@@ -79,16 +80,16 @@ func (n *Node) Lineage(partition string) string {
 	return p.members.Lineage().String()
 }
 
-// Catalog implements httpapi.Cataloger.
-func (n *Node) Catalog(ctx context.Context, partition string, c httpapi.Consistency) (kv.Catalog, httpapi.Meta, error) {
+// Catalog implements wiring.Server.
+func (n *Node) Catalog(ctx context.Context, partition string, c contract.Consistency) (kv.Catalog, contract.Meta, error) {
 	p, err := n.partition(partition)
 	if err != nil {
-		return kv.Catalog{}, httpapi.Meta{}, err
+		return kv.Catalog{}, contract.Meta{}, err
 	}
 	return p.catalog.Read(ctx, c)
 }
 
-// Changed implements httpapi.Waiter. Clients wait for the state machine of the node that they contacted, so an election
+// Changed implements wiring.Server. Clients wait for the state machine of the node that they contacted, so an election
 // does not interrupt them. See AfterLeaderLoss for longer outages.
 func (n *Node) Changed(ctx context.Context, partition string, q kv.Query, after uint64) (uint64, error) {
 	p, err := n.partition(partition)
@@ -105,7 +106,7 @@ func (n *Node) Changed(ctx context.Context, partition string, q kv.Query, after 
 	return p.State().Wait(ctx, q, after)
 }
 
-// RenewSession implements httpapi.Sessioner.
+// RenewSession implements wiring.Server.
 func (n *Node) RenewSession(ctx context.Context, partition, id string) (kv.Session, error) {
 	p, err := n.partition(partition)
 	if err != nil {
@@ -114,16 +115,16 @@ func (n *Node) RenewSession(ctx context.Context, partition, id string) (kv.Sessi
 	return p.sessions.Renew(ctx, id)
 }
 
-// Members implements httpapi.MemberLister.
-func (n *Node) Members(ctx context.Context, partition string, c httpapi.Consistency) (httpapi.Members, httpapi.Meta, error) {
+// Members implements wiring.Server.
+func (n *Node) Members(ctx context.Context, partition string, c contract.Consistency) (contract.Members, contract.Meta, error) {
 	p, err := n.partition(partition)
 	if err != nil {
-		return httpapi.Members{}, httpapi.Meta{}, err
+		return contract.Members{}, contract.Meta{}, err
 	}
 	return p.members.Members(ctx, c)
 }
 
-// MembersChanged implements httpapi.MemberLister.
+// MembersChanged implements wiring.Server.
 func (n *Node) MembersChanged(ctx context.Context, partition string, after uint64) (uint64, error) {
 	p, err := n.partition(partition)
 	if err != nil {
@@ -135,7 +136,7 @@ func (n *Node) MembersChanged(ctx context.Context, partition string, after uint6
 	return p.members.MembersChanged(ctx, after)
 }
 
-// LeaderAddress implements httpapi.Backend.
+// LeaderAddress implements wiring.Server.
 func (n *Node) LeaderAddress(partition string) (string, error) {
 	p, err := n.partition(partition)
 	if err != nil {
@@ -144,7 +145,7 @@ func (n *Node) LeaderAddress(partition string) (string, error) {
 	return p.LeaderInfo().Addr, nil
 }
 
-// RaftConfiguration implements httpapi.Backend.
+// RaftConfiguration implements wiring.Server.
 func (n *Node) RaftConfiguration(partition string) (api.RaftConfiguration, error) {
 	p, err := n.partition(partition)
 	if err != nil {
@@ -153,7 +154,7 @@ func (n *Node) RaftConfiguration(partition string) (api.RaftConfiguration, error
 	return p.Configuration()
 }
 
-// RemoveServer implements httpapi.Remover.
+// RemoveServer implements wiring.Server.
 func (n *Node) RemoveServer(ctx context.Context, partition, id string) error {
 	p, err := n.partition(partition)
 	if err != nil {
@@ -162,7 +163,7 @@ func (n *Node) RemoveServer(ctx context.Context, partition, id string) error {
 	return p.Operate(ctx, p.remove, id)
 }
 
-// TransferLeader implements httpapi.Transferrer.
+// TransferLeader implements wiring.Server.
 func (n *Node) TransferLeader(ctx context.Context, partition, id string) error {
 	p, err := n.partition(partition)
 	if err != nil {
@@ -176,7 +177,7 @@ func (n *Node) TransferLeader(ctx context.Context, partition, id string) error {
 	return nil
 }
 
-// Level implements httpapi.Leveler.
+// Level implements wiring.Server.
 func (n *Node) Level(ctx context.Context, partition string) (api.Level, error) {
 	p, err := n.partition(partition)
 	if err != nil {
@@ -185,7 +186,7 @@ func (n *Node) Level(ctx context.Context, partition string) (api.Level, error) {
 	return p.members.Level(ctx)
 }
 
-// RaiseLevel implements httpapi.Leveler.
+// RaiseLevel implements wiring.Server.
 func (n *Node) RaiseLevel(ctx context.Context, partition string) error {
 	p, err := n.partition(partition)
 	if err != nil {
@@ -194,7 +195,7 @@ func (n *Node) RaiseLevel(ctx context.Context, partition string) error {
 	return p.members.RaiseLevel(ctx)
 }
 
-// AfterLeaderLoss implements httpapi.Replica.
+// AfterLeaderLoss implements wiring.Server.
 func (n *Node) AfterLeaderLoss(partition string, f func()) (stop func() bool) {
 	p, err := n.partition(partition)
 	if err != nil {
@@ -203,5 +204,5 @@ func (n *Node) AfterLeaderLoss(partition string, f func()) (stop func() bool) {
 	return p.AfterLeaderLoss(f)
 }
 
-// Readable implements httpapi.Replica.
+// Readable implements wiring.Server.
 func (n *Node) Readable(ctx context.Context) error { return n.partitions[0].Readable(ctx) }

@@ -9,10 +9,11 @@ import (
 	"io"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination/drivers"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/operatorhttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/backups"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
@@ -67,8 +68,8 @@ func validateBackup(b options.Backup) error {
 	return nil
 }
 
-// Archive implements httpapi.Archiver.
-func (n *Node) Archive(ctx context.Context, partition string, c httpapi.Consistency) (httpapi.Archive, httpapi.Meta, error) {
+// Archive implements wiring.Server.
+func (n *Node) Archive(ctx context.Context, partition string, c contract.Consistency) (operatorhttp.Archive, contract.Meta, error) {
 	a, meta, err := n.backups.Archive(ctx, partition, c)
 	if err != nil {
 		return nil, meta, err
@@ -76,16 +77,16 @@ func (n *Node) Archive(ctx context.Context, partition string, c httpapi.Consiste
 	return a, meta, nil
 }
 
-// Restore implements httpapi.Restorer.
-func (n *Node) Restore(ctx context.Context, r io.Reader, o httpapi.RestoreOptions) error {
+// Restore implements wiring.Server.
+func (n *Node) Restore(ctx context.Context, r io.Reader, o contract.RestoreOptions) error {
 	if n.setup.Pending() {
 		return n.restoreDuringSetup(ctx, r, o)
 	}
 	return n.backups.Restore(ctx, r, o)
 }
 
-// CheckRestore implements httpapi.RestoreChecker.
-func (n *Node) CheckRestore(ctx context.Context, r io.Reader, o httpapi.RestoreOptions) error {
+// CheckRestore implements wiring.Server.
+func (n *Node) CheckRestore(ctx context.Context, r io.Reader, o contract.RestoreOptions) error {
 	if n.setup.Pending() {
 		return n.backups.CheckRestore(ctx, r, o, n.setup.Require)
 	}

@@ -8,7 +8,8 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
@@ -28,19 +29,19 @@ func TestRegister(t *testing.T) {
 			return all
 		}
 		cluster.Eventually(t, "the servers to be registered", func() error {
-			if all := known(follower); len(all) != 3 || all[leader+"/"+httpapi.SerfHealth] != api.HealthPassing {
+			if all := known(follower); len(all) != 3 || all[leader+"/"+contract.SerfHealth] != api.HealthPassing {
 				return fmt.Errorf("%v", all)
 			}
 			return nil
 		})
-		client := api.CatalogRegistration{Node: "client", Address: "10.0.0.9", Check: &api.HealthCheck{CheckID: httpapi.SerfHealth, Status: api.HealthPassing}}
+		client := api.CatalogRegistration{Node: "client", Address: "10.0.0.9", Check: &api.HealthCheck{CheckID: contract.SerfHealth, Status: api.HealthPassing}}
 		if err := c.Node(follower).Register(t.Context(), client); err != nil {
 			t.Fatal(err)
 		}
-		if all := known(leader); all["client/"+httpapi.SerfHealth] != api.HealthPassing { // the leader acknowledged the write
+		if all := known(leader); all["client/"+contract.SerfHealth] != api.HealthPassing { // the leader acknowledged the write
 			t.Errorf("the leader has %v", all)
 		}
-		if a, _, err := c.Node(follower).Catalog(t.Context(), "default", httpapi.Default); err != nil || len(a.Nodes()) != 4 {
+		if a, _, err := c.Node(follower).Catalog(t.Context(), "default", node.Default); err != nil || len(a.Nodes()) != 4 {
 			t.Errorf("the follower has %v, %v", a.Nodes(), err)
 		}
 		if err := c.Node(follower).Register(t.Context(), api.CatalogRegistration{Node: "client", Address: "x", Check: &api.HealthCheck{CheckID: "c", ServiceID: "none"}}); err == nil {

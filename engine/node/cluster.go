@@ -8,11 +8,11 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/membership"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/placement"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/operatorhttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
@@ -54,9 +54,9 @@ func (n *Node) Leave(ctx context.Context) error {
 }
 
 // autopilot returns the membership rules in Consul's terms, without the cluster's settings.
-func (n *Node) autopilot() httpapi.Autopilot {
+func (n *Node) autopilot() operatorhttp.Autopilot {
 	r := membership.RulesOf(&n.cfg.Timing)
-	return httpapi.Autopilot{
+	return operatorhttp.Autopilot{
 		CleanupDeadServers: !n.cfg.Timing.KeepDeadServers, MinQuorum: uint(max(quorum.LeastVoters, r.MinVoters)),
 		LastContactThreshold: r.Answering, MaxTrailingLogs: r.Near, ServerStabilizationTime: r.Settle,
 	}

@@ -12,7 +12,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
@@ -72,14 +71,14 @@ func TestTailBeyondSnapshot(t *testing.T) {
 				}
 				c.Isolate(old, false)
 				cluster.Eventually(t, "the old leader to catch up", func() error {
-					if got := c.Get(old, "k", httpapi.Stale); got != "4" {
+					if got := c.Get(old, "k", node.Stale); got != "4" {
 						return fmt.Errorf("k is %q", got)
 					}
 					return nil
 				})
 				c.Put(next, "k", "after")
 				cluster.Eventually(t, "the old leader to follow", func() error {
-					if got := c.Get(old, "k", httpapi.Stale); got != "after" {
+					if got := c.Get(old, "k", node.Stale); got != "after" {
 						return fmt.Errorf("k is %q", got)
 					}
 					return nil
@@ -115,7 +114,7 @@ func TestServersAfterStall(t *testing.T) {
 		agree := func(when string) {
 			t.Helper()
 			cluster.Eventually(t, "all servers to agree on who they are, "+when, func() error {
-				if got := c.Get(sick, "k", httpapi.Stale); got != when {
+				if got := c.Get(sick, "k", node.Stale); got != when {
 					return fmt.Errorf("k is %q", got)
 				}
 				for _, name := range c.Names() {

@@ -18,8 +18,9 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
@@ -136,8 +137,8 @@ type Config struct {
 	// writes no acl block. NoACLs states that it uses none. Both matter only until the node has heard from its cluster.
 	ExpectACLs, NoACLs bool
 	// Restrictions limit what clients may do, in addition to the cluster's ACL settings.
-	Restrictions httpapi.Restrictions
-	// ServersByNodeID is httpapi.Config.ServersByNodeID.
+	Restrictions authz.Restrictions
+	// ServersByNodeID is wiring.Config.ServersByNodeID.
 	ServersByNodeID bool
 	// ConsulValues makes responses spell durations and empty metadata as Consul does, and not as earlier releases did.
 	ConsulValues bool
@@ -152,7 +153,7 @@ type Config struct {
 	// HostProblems returns further problems for /_status/stores. It must not block, and may be nil.
 	HostProblems func() []api.Problem
 	// Times limit the durations that clients may request.
-	Times httpapi.Times
+	Times request.Times
 	// Limits restrict memory, data, connections and request rates.
 	Limits Limits
 	// Timing holds raft's timeouts.

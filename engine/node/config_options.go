@@ -9,12 +9,12 @@ import (
 	"net/http"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
 // restrictions returns Restrictions with those that Options adds.
-func (c *Config) restrictions() httpapi.Restrictions {
+func (c *Config) restrictions() authz.Restrictions {
 	r, o := c.Restrictions, &c.Options
 	r.MaxValueBytes, r.MaxTxnBytes = cmp.Or(r.MaxValueBytes, o.Limits.KVMaxValueSize), cmp.Or(r.MaxTxnBytes, o.Limits.TxnMaxReqLen)
 	if r.ResponseHeaders == nil {

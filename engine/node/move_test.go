@@ -22,7 +22,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"github.com/miekg/dns"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
@@ -49,7 +48,7 @@ func newConsulMachine(t *testing.T, server string) *consulMachine {
 		Node: "web-1", NodeID: "node-web-1", BindAddress: "127.0.0.1", ServerPort: ports[0], HTTPAddress: "127.0.0.1:0", Version: "test",
 		DNSAddress: fmt.Sprint("127.0.0.1:", ports[1]), Logger: hclog.New(&hclog.LoggerOptions{Name: "web-1", Output: t.Output()}), Gossip: &node.Gossip{Join: []string{server}},
 	}
-	m.cfg.Restrictions.ACL = httpapi.ACLConfig{Enabled: true, Deny: true, DefaultToken: moveToken}
+	m.cfg.Restrictions.ACL = node.ACLConfig{Enabled: true, Deny: true, DefaultToken: moveToken}
 	m.cfg.Options.ConsulAgent = options.ConsulAgent{DataDir: t.TempDir(), HTTPAddress: agent.Listener.Addr().String()}
 	m.register("192.0.2.1")
 	t.Cleanup(m.stop)
@@ -152,7 +151,7 @@ func TestForwardingNeedsNoServerAndKeepsRestrictions(t *testing.T) {
 
 func TestStoppedAgentIsImportedOnce(t *testing.T) {
 	m := newConsulMachine(t, unusedAddress(t))
-	m.cfg.Restrictions.ACL = httpapi.ACLConfig{}
+	m.cfg.Restrictions.ACL = node.ACLConfig{}
 	m.cfg.OwnerToken = func(secret string) bool { return secret == moveToken }
 	m.cfg.Options.ConsulAgent.HTTPAddress = ""
 	for _, next := range []string{"192.0.2.2", "192.0.2.3"} {
@@ -166,7 +165,7 @@ func TestStoppedAgentIsImportedOnce(t *testing.T) {
 func TestClientNodeFollowsMove(t *testing.T) {
 	c := cluster.New(t, cluster.Options{Servers: 1, Configure: func(cfg *node.Config) {
 		cfg.Gossip = &node.Gossip{}
-		cfg.Restrictions.ACL = httpapi.ACLConfig{Enabled: true, Deny: true, InitialManagementToken: moveToken, DefaultToken: moveToken}
+		cfg.Restrictions.ACL = node.ACLConfig{Enabled: true, Deny: true, InitialManagementToken: moveToken, DefaultToken: moveToken}
 	}})
 	server := c.Node(c.Leader("default"))
 	m := newConsulMachine(t, c.Config("a").Servers[0].Address)

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/console"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/repair"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
@@ -41,7 +41,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
-// Node is a running server. It implements httpapi.Backend.
+// Node is a running server. It implements wiring.Server.
 type Node struct {
 	cfg      Config
 	log      hclog.Logger
@@ -311,7 +311,7 @@ func (n *Node) HTTPAddr() string { return n.front.HTTPAddr() }
 // HTTPSAddr returns the host:port that the HTTP API listens on with TLS, or the empty string.
 func (n *Node) HTTPSAddr() string { return n.front.HTTPSAddr() }
 
-// Gossip implements httpapi.Gossiper.
+// Gossip implements wiring.Server.
 //
 // Its result has an internal type, so other modules cannot use it.
 func (n *Node) Gossip() *gossip.Pool { return n.front.Gossip() }
@@ -391,4 +391,4 @@ func StartClient(cfg Config, dir string) (*Client, error) {
 func (n *Node) SetRates(l Limits) { n.front.SetRates(l) }
 
 // ReloadTokens replaces the node's agent tokens with those of a reloaded acl block.
-func (n *Node) ReloadTokens(c httpapi.ACLConfig) { n.cfg.Restrictions.ACL.ReloadTokens(&c) }
+func (n *Node) ReloadTokens(c acl.Config) { n.cfg.Restrictions.ACL.ReloadTokens(&c) }

@@ -9,9 +9,10 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/enrollment"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
@@ -129,7 +130,7 @@ func (p *Pending) serve(search pending.Search) (err error) {
 		Self:    contract.Member{Node: cfg.Node, NodeID: cfg.NodeID, Address: cfg.AdvertiseAddress, Version: cfg.Version, Alive: true},
 		Search:  search,
 		Status:  func() api.NodeStores { return p.status(since) },
-		Machine: func() httpapi.Host { return frontend.Host(cfg.Stores[0].Path, 0, 0) },
+		Machine: func() agenthttp.Host { return frontend.Host(cfg.Stores[0].Path, 0, 0) },
 	}
 	p.front.ServeDiagnostics(server.Status, func() []contract.Server { return cfg.Servers })
 	access := &pending.Access{Node: cfg.Node, Config: cfg.Restrictions.ACL, AssumeNoACLs: cfg.assumesNoACLs(), OwnerToken: cfg.OwnerToken}
@@ -226,7 +227,7 @@ func (p *Pending) Leave(context.Context) error { return nil }
 func (p *Pending) SetRates(l Limits) { p.front.SetRates(l) }
 
 // ReloadTokens is as for a Node.
-func (p *Pending) ReloadTokens(c httpapi.ACLConfig) { p.cfg.Restrictions.ACL.ReloadTokens(&c) }
+func (p *Pending) ReloadTokens(c acl.Config) { p.cfg.Restrictions.ACL.ReloadTokens(&c) }
 
 // SetDefinitions is as for a Node.
 func (p *Pending) SetDefinitions(ctx context.Context, d Definitions) error {

@@ -8,8 +8,8 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
@@ -22,7 +22,7 @@ func TestDivergedServerStopsServing(t *testing.T) {
 		query := kv.Query{Kind: kv.QueryGet, Key: "k"}
 		c.Put(leader, "k", "good")
 		cluster.Eventually(t, "the follower to have the key", func() error {
-			answer, _, err := diverged.Read(t.Context(), "default", query, httpapi.Stale)
+			answer, _, err := diverged.Read(t.Context(), "default", query, node.Stale)
 			if err != nil || !answer.Found {
 				return errors.Join(errors.New("it is not found"), err)
 			}
@@ -41,7 +41,7 @@ func TestDivergedServerStopsServing(t *testing.T) {
 			}
 			return nil
 		})
-		if answer, _, err := diverged.Read(t.Context(), "default", query, httpapi.Stale); err == nil {
+		if answer, _, err := diverged.Read(t.Context(), "default", query, node.Stale); err == nil {
 			t.Errorf("the diverged server returns %+v", answer)
 		}
 	})

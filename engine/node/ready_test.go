@@ -19,7 +19,6 @@ import (
 	"github.com/hashicorp/consul/sdk/freeport"
 	"github.com/miekg/dns"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
@@ -247,7 +246,7 @@ func TestBlockingQueriesFailWithoutLeader(t *testing.T) {
 			awaitResponses(t, n, "", "200", "GET /_status/ready")
 			paths := []string{"kv/k?", "kv/k?consistent&", "kv/?recurse&", "session/list?", "health/service/orders?", "catalog/nodes?", "query?"}
 			for _, path := range paths {
-				failing.Go(func() { expectResponses(t, n, "", "500 "+httpapi.ErrNoLeader.Error(), "GET /v1/"+path+"index=1000000") })
+				failing.Go(func() { expectResponses(t, n, "", "500 "+node.ErrNoLeader.Error(), "GET /v1/"+path+"index=1000000") })
 			}
 			stale.Go(func() { expectResponses(t, n, "", "200 new", fmt.Sprint("GET /v1/kv/k?stale&raw&index=", index)) })
 			awaitWatches(t, n, len(paths)+1)

@@ -10,7 +10,7 @@ import (
 	"io"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/setup"
@@ -33,35 +33,35 @@ func (n *Node) onSettings(s kv.Settings) {
 	n.authority.Wake()
 }
 
-// SetupPending implements httpapi.SetupGate.
+// SetupPending implements wiring.Server.
 func (n *Node) SetupPending() bool { return n.setup.Pending() }
 
-// IsOwner implements httpapi.SetupGate.
+// IsOwner implements wiring.Server.
 func (n *Node) IsOwner(secret string) bool {
 	return secret != "" && n.cfg.OwnerToken != nil && n.cfg.OwnerToken(secret)
 }
 
-// Setup implements httpapi.SetupGate.
+// Setup implements wiring.Server.
 func (n *Node) Setup(ctx context.Context) (api.Setup, error) { return n.setup.State(ctx) }
 
-// CompleteSetup implements httpapi.SetupGate.
+// CompleteSetup implements wiring.Server.
 func (n *Node) CompleteSetup(ctx context.Context, settings map[string]*string) (kv.Result, error) {
 	return n.setup.Complete(ctx, settings)
 }
 
-// RestoreBackup implements httpapi.SetupGate.
+// RestoreBackup implements wiring.Server.
 func (n *Node) RestoreBackup(ctx context.Context, r api.BackupRestore) (api.BackupRestored, error) {
 	if err := n.setup.Require(ctx); err != nil {
 		return api.BackupRestored{}, err
 	}
 	return n.backups.ReadNewest(ctx, r, func(archive io.Reader) error {
-		return n.restoreDuringSetup(ctx, archive, httpapi.RestoreOptions{OtherCluster: true, OnlyEmpty: true, KeepACLs: r.KeepACLs})
+		return n.restoreDuringSetup(ctx, archive, contract.RestoreOptions{OtherCluster: true, OnlyEmpty: true, KeepACLs: r.KeepACLs})
 	})
 }
 
 // restoreDuringSetup restores an archive and records the restore in the cluster's setup state. With o.OnlyEmpty, it
 // resumes an interrupted attempt.
-func (n *Node) restoreDuringSetup(ctx context.Context, archive io.Reader, o httpapi.RestoreOptions) error {
+func (n *Node) restoreDuringSetup(ctx context.Context, archive io.Reader, o contract.RestoreOptions) error {
 	if err := n.backups.RestoreInitial(ctx, archive, o, n.setup.Require); err != nil {
 		return err
 	}

@@ -15,8 +15,8 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
@@ -25,14 +25,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// Settings implements httpapi.Backend.
+// Settings implements wiring.Server.
 func (n *Node) Settings() api.Settings {
 	defaults := n.stores.DefaultSettings()
 	maps.Copy(defaults, n.autopilot().Settings())
-	return httpapi.SettingsOf(n.partitions[0].State().Settings(), defaults)
+	return contract.SettingsOf(n.partitions[0].State().Settings(), defaults)
 }
 
-// Stores implements httpapi.Backend. It takes no lock that is held during I/O.
+// Stores implements wiring.Server. It takes no lock that is held during I/O.
 func (n *Node) Stores() api.NodeStores {
 	out := api.NodeStores{
 		Node: n.cfg.Node, NodeID: n.cfg.NodeID, Cluster: n.cfg.Cluster, ClusterID: n.cfg.ClusterID,
@@ -150,7 +150,7 @@ func (n *Node) Waiting() int {
 	return all
 }
 
-// Ready implements httpapi.ReadinessReporter.
+// Ready implements wiring.Server.
 func (n *Node) Ready() error {
 	if n.leaving.Load() {
 		return fmt.Errorf("%w: it is leaving the cluster", contract.ErrNotReady)
@@ -176,8 +176,8 @@ func (n *Node) PeerContact(partition, server string) time.Time {
 	return p.Transport().Ack(raft.ServerID(server)).Sent
 }
 
-// Host implements httpapi.Hoster. It reads only the kernel's memory, so it works while every disk hangs.
-func (n *Node) Host() httpapi.Host {
+// Host implements wiring.Server. It reads only the kernel's memory, so it works while every disk hangs.
+func (n *Node) Host() agenthttp.Host {
 	total, free := n.partitions[0].Log().Size()
 	return frontend.Host(n.cfg.Stores[0].Path, total, free)
 }

@@ -18,7 +18,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -198,7 +197,7 @@ type process struct {
 	signals    chan os.Signal
 	unlocked   []api.Problem
 	// tokens has the agent tokens of a node that restarts to join another cluster. Some exist only in memory.
-	tokens *httpapi.ACLConfig
+	tokens *node.ACLConfig
 	// reloaded is the last valid configuration that was reloaded since the engine started, if any.
 	reloaded *config.Config
 }
@@ -414,7 +413,7 @@ type runningNode interface {
 	Wait() error
 	Leave(ctx context.Context) error
 	Shutdown(ctx context.Context) error
-	ReloadTokens(httpapi.ACLConfig)
+	ReloadTokens(node.ACLConfig)
 	SetRates(node.Limits)
 	SetDefinitions(context.Context, node.Definitions) error
 }

@@ -12,7 +12,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
@@ -37,7 +36,7 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 		ConfigHash:   c.Hash(), Version: version, Logger: log,
 	}
 	n.Timing.SnapshotThreshold, n.Timing.SnapshotInterval, n.Timing.TrailingLogs = c.Snapshots.Threshold, c.Snapshots.Interval, c.Snapshots.Trailing
-	n.RetryWindow, n.Times = c.Times.Hold, httpapi.Times{SessionTTLMin: c.Times.SessionTTLMin, Wait: c.Times.Wait, MaxWait: c.Times.MaxWait}
+	n.RetryWindow, n.Times = c.Times.Hold, node.Times{SessionTTLMin: c.Times.SessionTTLMin, Wait: c.Times.Wait, MaxWait: c.Times.MaxWait}
 	n.Restrictions, n.ConfigProblems = restrictionsOf(c), append(unenforcedKeys(c), problemsOf(c.Review.Admitted)...)
 	n.ConfigProblems = append(n.ConfigProblems, c.Missed...)
 	for _, u := range c.Unfederated {
@@ -187,11 +186,11 @@ func limitsOf(l agentapi.Limits, memory int64) node.Limits {
 	return out.WithDefaults()
 }
 
-func restrictionsOf(c *config.Config) httpapi.Restrictions {
+func restrictionsOf(c *config.Config) node.Restrictions {
 	a := &c.Access
-	return httpapi.Restrictions{
+	return node.Restrictions{
 		BlockedPaths: a.BlockedPaths, WritesFrom: a.WritesFrom, FilterMaxCost: c.Limits.FilterMaxCost, EnableDebug: a.EnableDebug, DisableCache: a.DisableCache,
-		ACL: httpapi.ACLConfig{
+		ACL: node.ACLConfig{
 			Enabled: a.ACLs, Deny: a.Deny, DenyWhenDown: a.DenyWhenDown,
 			InitialManagementToken: a.Tokens.InitialManagement, DefaultToken: a.Tokens.Default, DNSToken: a.Tokens.DNS, RecoveryToken: a.Tokens.AgentRecovery,
 			AgentToken: a.Tokens.Agent, RegistrationToken: a.Tokens.Registration, PersistTokens: a.PersistTokens, EnableKeyListPolicy: a.KeyListPolicy,

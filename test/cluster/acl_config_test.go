@@ -12,14 +12,13 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
-func withACLBlock(block httpapi.ACLConfig) func(*node.Config) {
+func withACLBlock(block node.ACLConfig) func(*node.Config) {
 	block.Enabled, block.Deny = true, true
 	return func(cfg *node.Config) { cfg.Restrictions.ACL = block }
 }
@@ -35,7 +34,7 @@ func TestACLBlock(t *testing.T) {
 		c.awaitLevel("b", kv.LatestLevel())
 		c.Stop("a")
 
-		strict := c.clientOn(c.net.base, "strict", "b", withACLBlock(httpapi.ACLConfig{DefaultToken: reader}))
+		strict := c.clientOn(c.net.base, "strict", "b", withACLBlock(node.ACLConfig{DefaultToken: reader}))
 		c.awaitResponse(strict, "/_status/ready", "ready")
 		c.expectResponse(strict, "GET /v1/kv/k", "", http.StatusForbidden, "does not deny by default")
 		c.expectResponse(strict, "PUT /v1/agent/service/register", `{"Name": "web"}`, http.StatusForbidden, "does not deny by default")
@@ -43,7 +42,7 @@ func TestACLBlock(t *testing.T) {
 			t.Errorf("problems: %+v", strict.Stores().Problems)
 		}
 
-		withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root", RecoveryToken: "recovery"})(c.Config("a"))
+		withACLBlock(node.ACLConfig{InitialManagementToken: "root", RecoveryToken: "recovery"})(c.Config("a"))
 		c.Isolate("a", true)
 		a := c.Start("a")
 		c.expectResponse(a, "GET /v1/agent/self", "", http.StatusForbidden, "")
@@ -94,7 +93,7 @@ func TestACLBlock(t *testing.T) {
 func TestInitialTokenHasItsPolicyFromTheStart(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Servers: 1, Configure: withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})})
+		c := New(t, Options{Servers: 1, Configure: withACLBlock(node.ACLConfig{InitialManagementToken: "root"})})
 		c.expectResponse(c.Node("a"), "GET /v1/acl/token/self?expanded=true&token=root", "", http.StatusOK, `service_prefix`)
 	})
 }

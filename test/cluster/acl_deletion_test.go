@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -16,7 +16,7 @@ import (
 func TestServerRefusesTokenWhoseDeletionItConfirmed(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{ID: clusterID, Configure: withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})})
+		c := New(t, Options{ID: clusterID, Configure: withACLBlock(node.ACLConfig{InitialManagementToken: "root"})})
 		name := c.Follower("default")
 		follower := c.Node(name)
 		accessor := c.createServiceToken(follower, appToken, "web")

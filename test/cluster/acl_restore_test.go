@@ -8,7 +8,6 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
 
@@ -17,7 +16,7 @@ import (
 func TestRestoredPolicyRaisesTheIndexOfLists(t *testing.T) {
 	t.Parallel()
 	c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
-		cfg.Restrictions.ACL = httpapi.ACLConfig{Enabled: true, Deny: true, InitialManagementToken: "root"}
+		cfg.Restrictions.ACL = node.ACLConfig{Enabled: true, Deny: true, InitialManagementToken: "root"}
 	}})
 	must := func(err error) {
 		t.Helper()

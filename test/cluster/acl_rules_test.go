@@ -9,7 +9,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -23,7 +22,7 @@ func TestACLSettingsReachClientNodes(t *testing.T) {
 		const token, register = "?token=" + secret, "PUT /v1/agent/service/register"
 		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
 			gossiping(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})
 		a := c.Node("a")
 		c.awaitResponse(a, "/v1/operator/settings"+root, `"acl.default_policy":"deny"`)

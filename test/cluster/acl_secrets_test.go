@@ -12,7 +12,6 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -28,7 +27,7 @@ func TestTemplatesAndSecretsSurvive(t *testing.T) {
 		const read, register = "/v1/acl/token/" + accessor + root, "PUT /v1/agent/service/register?token=" + secret
 		c := New(t, Options{Configure: func(cfg *node.Config) {
 			gossiping(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "initial-secret"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "initial-secret"})(cfg)
 		}})
 		c.awaitResponse(c.Node(c.Leader("default")), "/v1/acl/tokens"+root, "Initial Management")
 		web := c.clientOn(c.net.base, "web", "a")

@@ -10,13 +10,12 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // save returns an archive created by node n.
-func save(ctx context.Context, n *node.Node, partition string, how httpapi.Consistency) ([]byte, httpapi.Meta, error) {
+func save(ctx context.Context, n *node.Node, partition string, how node.Consistency) ([]byte, node.Meta, error) {
 	a, meta, err := n.Archive(ctx, partition, how)
 	if err != nil {
 		return nil, meta, err
@@ -61,7 +60,7 @@ func TestArchiveHasEveryAcknowledgedWrite(t *testing.T) {
 						}
 					}
 				}
-				b, _, err := save(t.Context(), c.Node(leader), "p2", httpapi.Default)
+				b, _, err := save(t.Context(), c.Node(leader), "p2", node.Default)
 				if err != nil {
 					t.Fatal(err)
 				}
@@ -75,7 +74,7 @@ func TestArchiveHasEveryAcknowledgedWrite(t *testing.T) {
 
 func mustSave(t *testing.T, c *Cluster, name string) []byte {
 	t.Helper()
-	b, _, err := save(t.Context(), c.Node(name), "", httpapi.Default)
+	b, _, err := save(t.Context(), c.Node(name), "", node.Default)
 	if err != nil {
 		t.Fatalf("node %s: %v", name, err)
 	}
@@ -117,12 +116,12 @@ func TestArchiveWithoutLeader(t *testing.T) {
 				c.Stop(name)
 			}
 		}
-		if _, _, err := save(t.Context(), c.Node(alone), "", httpapi.Default); !errors.Is(err, httpapi.ErrNoLeader) {
+		if _, _, err := save(t.Context(), c.Node(alone), "", node.Default); !errors.Is(err, node.ErrNoLeader) {
 			t.Errorf("got %v", err)
 		}
 		stale := func() *node.ArchiveMeta {
 			t.Helper()
-			b, meta, err := save(t.Context(), c.Node(alone), "", httpapi.Stale)
+			b, meta, err := save(t.Context(), c.Node(alone), "", node.Stale)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -13,7 +13,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
@@ -120,7 +119,7 @@ func TestBacklogExceedsDataDisk(t *testing.T) {
 				for _, name := range c.Names() {
 					c.Stop(name)
 					Eventually(t, "node "+name+" to be ready", c.Start(name).Ready)
-					if c.Get(name, "k", httpapi.Stale) != value || c.Get(name, "before", httpapi.Stale) != "v" {
+					if c.Get(name, "k", node.Stale) != value || c.Get(name, "before", node.Stale) != "v" {
 						t.Errorf("node %s has lost a write", name)
 					}
 				}

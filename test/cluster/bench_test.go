@@ -19,7 +19,6 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
@@ -130,7 +129,7 @@ func load(b *testing.B, clients int, do func(client, n int) error) {
 }
 
 func BenchmarkRead(b *testing.B) {
-	for name, how := range map[string]httpapi.Consistency{"default": httpapi.Default, "consistent": httpapi.Consistent, "stale": httpapi.Stale} {
+	for name, how := range map[string]node.Consistency{"default": node.Default, "consistent": node.Consistent, "stale": node.Stale} {
 		b.Run("consistency="+name, func(b *testing.B) {
 			c := New(b, Options{Configure: production})
 			c.Leader("default")

@@ -15,7 +15,6 @@ import (
 
 	"github.com/miekg/dns"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -76,7 +75,7 @@ func blockAllServers(t *testing.T) {
 	serveDNS := func(cfg *node.Config) { cfg.DNSAddress, cfg.ListenDNS = names[cfg.Node], cfg.ListenHTTP }
 	c := New(t, Options{ID: clusterID, Configure: func(cfg *node.Config) {
 		secured(issue)(cfg)
-		withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root", DNSToken: appToken})(cfg)
+		withACLBlock(node.ACLConfig{InitialManagementToken: "root", DNSToken: appToken})(cfg)
 		serveDNS(cfg)
 		cfg.Timing = node.Timing{}
 		cfg.Gossip.Probe = 5 * time.Second
@@ -85,7 +84,7 @@ func blockAllServers(t *testing.T) {
 	c.createAppToken(leader, `service "shop" { policy = "read" } node "x" { policy = "read" } key "k" { policy = "read" }`)
 	c.registerInstance(leader, "x", "passing")
 	c.expectResponse(leader, "PUT /v1/kv/k?token=root", "before", http.StatusOK, "true")
-	web := c.clientOn(&view{net: c.net, node: "web"}, "web", "a", withACLBlock(httpapi.ACLConfig{DNSToken: appToken}), serveDNS, func(cfg *node.Config) {
+	web := c.clientOn(&view{net: c.net, node: "web"}, "web", "a", withACLBlock(node.ACLConfig{DNSToken: appToken}), serveDNS, func(cfg *node.Config) {
 		cfg.Security, cfg.HTTPSAddress = issue(clientNodeRole, "web"), "127.0.0.1:0"
 	})
 	c.awaitResponse(web, "/_status/ready", "") // it first sees the service, the key and the token during the stall

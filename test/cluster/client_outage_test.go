@@ -22,7 +22,6 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -110,7 +109,7 @@ func (r outageRequest) local() bool {
 // outageRequests returns every request that could succeed without a leader: those for the node itself, and stale reads.
 func outageRequests() (all []outageRequest) {
 	var requests []outageRequest
-	for _, route := range httpapi.Routes() {
+	for _, route := range node.Routes() {
 		for _, method := range route.Methods {
 			r := outageRequest{method: method, path: route.Path}
 			switch {
@@ -242,7 +241,7 @@ func TestClientNodeWithoutLeader(t *testing.T) {
 					cfg.Definitions = serviceDefinitions(`{"name": "web", "tags": ["` + confidential + `"], "token": "` + managerSecret + `"}`)
 					cfg.ExpectACLs = strings.Contains(name, "host agent")
 					if tc.block {
-						withACLBlock(httpapi.ACLConfig{})(cfg)
+						withACLBlock(node.ACLConfig{})(cfg)
 					}
 				})
 				m.start()
@@ -322,7 +321,7 @@ var localChanges = map[string]struct{ rest, body string }{
 func TestChangesUnderAssumedACLs(t *testing.T) {
 	t.Parallel()
 	var routes []string
-	for _, route := range httpapi.Routes() {
+	for _, route := range node.Routes() {
 		changes := slices.Contains(route.Methods, http.MethodPut) && strings.HasPrefix(route.Path, "/v1/agent/") &&
 			slices.ContainsFunc([]string{"service", "check", "maintenance"}, func(word string) bool { return strings.Contains(route.Path, word) })
 		if _, listed := localChanges[route.Path]; changes != listed {
@@ -433,7 +432,7 @@ func TestOutdatedServerRefusesStrictClientNode(t *testing.T) {
 		c.Isolate("c", true)
 		c.LeaderOther("default", "c")
 		c.enableACLsBySettings("deny")
-		m := c.newClientHost("m", withACLBlock(httpapi.ACLConfig{}))
+		m := c.newClientHost("m", withACLBlock(node.ACLConfig{}))
 		m.start()
 		c.awaitResponse(m, "/v1/kv/k?raw&token="+managerSecret, confidential)
 		c.Stop("a")

@@ -19,7 +19,6 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
@@ -382,7 +381,7 @@ func (c *Cluster) Put(name, key, value string) kv.Result {
 }
 
 // Get reads a key through a node. It returns "" if the key does not exist.
-func (c *Cluster) Get(name, key string, consistency httpapi.Consistency) string {
+func (c *Cluster) Get(name, key string, consistency node.Consistency) string {
 	c.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
@@ -56,7 +55,7 @@ func TestConversion(t *testing.T) {
 			}
 		}
 		for i := range written {
-			if got := c.Get(c.Leader("default"), fmt.Sprint("k", i), httpapi.Consistent); got != fmt.Sprint(i) {
+			if got := c.Get(c.Leader("default"), fmt.Sprint("k", i), node.Consistent); got != fmt.Sprint(i) {
 				t.Fatalf("k%d is %q", i, got)
 			}
 		}
@@ -120,7 +119,7 @@ func TestConversionAfterAStall(t *testing.T) {
 			t.Errorf("got backend %s, want boltdb", is)
 		}
 		for key, want := range map[string]string{"before": "1", "meanwhile": "2"} {
-			if got := c.Get("a", key, httpapi.Consistent); got != want {
+			if got := c.Get("a", key, node.Consistent); got != want {
 				t.Errorf("%s is %q", key, got)
 			}
 		}
@@ -143,7 +142,7 @@ func TestConversionFails(t *testing.T) {
 		if is.Stores[0].EffectiveBackend != "wal" || len(is.Problems) != 1 || !strings.Contains(is.Problems[0].String(), "still uses wal instead of boltdb") {
 			t.Errorf("%s, %v", is.Stores[0].EffectiveBackend, is.Problems)
 		}
-		if got := c.Get("a", "k", httpapi.Consistent); got != "v" {
+		if got := c.Get("a", "k", node.Consistent); got != "v" {
 			t.Errorf("k is %q", got)
 		}
 	})

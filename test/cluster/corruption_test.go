@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
@@ -221,7 +220,7 @@ func (c *Cluster) wantIntact(repaired string) {
 	c.Stop(repaired)
 	c.Start(repaired)
 	for _, name := range c.names {
-		if old, recent := c.Get(name, "account", httpapi.Stale), c.Get(name, "recent", httpapi.Stale); old != "balance=1000" || recent != "recent=1000" {
+		if old, recent := c.Get(name, "account", node.Stale), c.Get(name, "recent", node.Stale); old != "balance=1000" || recent != "recent=1000" {
 			c.tb.Errorf("node %s has %q and %q", name, old, recent)
 		}
 	}
@@ -362,7 +361,7 @@ func TestLostLastWrite(t *testing.T) {
 				}
 				started := sync.OnceValue(time.Now)
 				restart(c, func(n int) { time.Sleep(time.Until(started().Add(time.Duration(n) * virtualTiming.HeartbeatTimeout))) }, bad, good, away)
-				if c.Get(bad, "k", httpapi.Consistent) != value {
+				if c.Get(bad, "k", node.Consistent) != value {
 					t.Error("the acknowledged write was lost")
 				}
 			})
@@ -395,7 +394,7 @@ func TestCorruptEntryIsNotReplicated(t *testing.T) {
 				}
 				c.Start(away)
 				c.Leader("default")
-				if got := c.Get(away, "account", httpapi.Consistent); got != "balance=1000" {
+				if got := c.Get(away, "account", node.Consistent); got != "balance=1000" {
 					t.Errorf("a consistent read returned %q", got)
 				}
 				Eventually(t, "the follower to catch up", c.Node(away).Ready)

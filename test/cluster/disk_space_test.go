@@ -15,7 +15,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
@@ -143,7 +142,7 @@ func TestNearlyFullDisk(t *testing.T) {
 		if _, err := c.Node(other).Apply(t.Context(), "", kv.Command{Op: kv.OpDelete, Key: "k"}); err != nil {
 			t.Errorf("a key cannot be deleted: %v", err)
 		}
-		if got := c.Get(leader, "k", httpapi.Consistent); got != "" {
+		if got := c.Get(leader, "k", node.Consistent); got != "" {
 			t.Errorf("k is %q", got)
 		}
 		free.Store(1 << 30)

@@ -18,7 +18,6 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
@@ -43,7 +42,7 @@ func (c *Cluster) corruptMemory(name, partition string) {
 		c.tb.Fatal(err)
 	}
 	Eventually(c.tb, "the key on "+name, func() error {
-		a, _, err := c.Node(name).Read(c.tb.Context(), partition, kv.Query{Kind: kv.QueryGet, Key: "k"}, httpapi.Stale)
+		a, _, err := c.Node(name).Read(c.tb.Context(), partition, kv.Query{Kind: kv.QueryGet, Key: "k"}, node.Stale)
 		if err != nil || !a.Found {
 			return errors.Join(errors.New("not found"), err)
 		}
@@ -101,7 +100,7 @@ func TestDivergedServer(t *testing.T) {
 			good := c.LeaderOther("default", bad)
 			last := c.partition(bad).LastIndex
 			c.Put(good, "later", "v")
-			if got := c.Get(good, "k", httpapi.Consistent); got != "good" {
+			if got := c.Get(good, "k", node.Consistent); got != "good" {
 				t.Errorf("the cluster serves %q", got)
 			}
 			if status, body := c.request(client, "GET", "/v1/kv/k?stale&raw", ""); body != "good" {
@@ -208,7 +207,7 @@ func TestDivergedPartition(t *testing.T) {
 		c.corruptMemory("c", "default")
 		c.hashEvery("10ms")
 		c.awaitHash("c", 0, "its quarantine", isQuarantined)
-		if _, _, err := c.Node("c").Read(t.Context(), "p2", kv.Query{Kind: kv.QueryGet, Key: "k"}, httpapi.Stale); !errors.Is(err, httpapi.ErrNotReady) {
+		if _, _, err := c.Node("c").Read(t.Context(), "p2", kv.Query{Kind: kv.QueryGet, Key: "k"}, node.Stale); !errors.Is(err, node.ErrNotReady) {
 			t.Errorf("reading p2 while the default partition is quarantined: %v", err)
 		}
 	})
@@ -222,7 +221,7 @@ func TestDivergedWithoutMajority(t *testing.T) {
 		c.hashEvery("10ms")
 		for name, want := range map[string]string{"a": "good", "b": "food"} {
 			c.awaitHash(name, 0, "the difference", func(h *api.StateHash) bool { return len(h.Differing) == 1 })
-			if got := c.Get(name, "k", httpapi.Stale); got != want {
+			if got := c.Get(name, "k", node.Stale); got != want {
 				t.Errorf("%s serves %q, want %q", name, got, want)
 			}
 			if problems := fmt.Sprint(c.Node(name).Stores().Problems); !strings.Contains(problems, "no majority agrees") {

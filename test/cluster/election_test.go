@@ -9,7 +9,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
@@ -82,7 +81,7 @@ func TestMajorityWithStaleMembership(t *testing.T) {
 				c.awaitNoLeader(tc.survivor)
 				c.Start("c")
 				c.Leader("default")
-				if got := c.Get("c", "k", httpapi.Consistent); got != "new" {
+				if got := c.Get("c", "k", node.Consistent); got != "new" {
 					t.Errorf("k = %q, want new", got)
 				}
 			})

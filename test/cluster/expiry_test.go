@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
@@ -46,7 +45,7 @@ func TestClientCertificatesExpire(t *testing.T) {
 		a.issue("a", pki.Node)
 		g := &gameDay{Cluster: New(t, Options{ID: clusterID, Servers: 1, Configure: func(cfg *node.Config) {
 			cfg.Security, cfg.HTTPSAddress = openCerts(t, a.dir("a")), "127.0.0.1:0"
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})}
 		server := g.Node("a")
 		g.awaitResponse(server, "/v1/acl/token/self"+asRoot, "Initial Management")

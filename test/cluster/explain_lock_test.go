@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
@@ -21,10 +20,10 @@ func TestExplainLock(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
 			gossiping(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})
 		c.createAppToken(c.Node(c.Leader("default")), `key "jobs/report/.lock" { policy = "read" } key "jobs/open" { policy = "read" }`)
-		web := c.clientOn(c.net.base, "web", "a", withACLBlock(httpapi.ACLConfig{}))
+		web := c.clientOn(c.net.base, "web", "a", withACLBlock(node.ACLConfig{}))
 		c.awaitResponse(web, "/v1/health/node/web"+asRoot, "passing")
 		client, err := c.newAPI(api.Config{Addresses: []string{web.HTTPAddr()}, Header: http.Header{"X-Consul-Token": {"root"}}})
 		if err != nil {

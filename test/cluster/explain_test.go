@@ -18,7 +18,6 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
@@ -205,7 +204,7 @@ func TestExplanationsMatchDNS(t *testing.T) {
 			serve := func(n uint64) func(*node.Config) {
 				options := node.DNSOptions{AltDomain: "alt", OnlyPassing: (seed+n)%2 == 0, ARecordLimit: g.IntN(4), DisableCache: seed == 2}
 				return func(cfg *node.Config) {
-					withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root", DNSToken: dnsSecret})(cfg)
+					withACLBlock(node.ACLConfig{InitialManagementToken: "root", DNSToken: dnsSecret})(cfg)
 					cfg.DNSAddress, cfg.ListenDNS, cfg.DNS = addresses[n], cfg.ListenHTTP, options
 				}
 			}
@@ -310,13 +309,13 @@ func TestExplainedFaults(t *testing.T) {
 		}
 		c := New(t, Options{ID: clusterID, Configure: func(cfg *node.Config) {
 			secured(issue)(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root", DNSToken: dnsSecret})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root", DNSToken: dnsSecret})(cfg)
 			serve(cfg)
 		}})
 		leader, lagging := c.Node(c.Leader("default")), c.Follower("default")
 		c.awaitResponse(leader, "/v1/acl/token/self"+asRoot, "Initial Management")
 		start := func(name, token string, configure func(*node.Config)) *node.Client {
-			client := c.clientOn(&view{net: c.net, node: name}, name, "a", withACLBlock(httpapi.ACLConfig{DNSToken: token}), configure, func(cfg *node.Config) {
+			client := c.clientOn(&view{net: c.net, node: name}, name, "a", withACLBlock(node.ACLConfig{DNSToken: token}), configure, func(cfg *node.Config) {
 				cfg.Security, cfg.HTTPSAddress = issue(clientNodeRole, name), "127.0.0.1:0"
 			})
 			c.awaitResponse(client, "/v1/catalog/node/"+name+asRoot, `"Node":"`+name)
@@ -365,7 +364,7 @@ func TestExplainOtherDatacenter(t *testing.T) {
 	t.Parallel() // in real time: other datacenters are always dialed by TCP
 	west := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) { cfg.Datacenter = "west" }})
 	c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
-		withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root", DNSToken: "root"})(cfg)
+		withACLBlock(node.ACLConfig{InitialManagementToken: "root", DNSToken: "root"})(cfg)
 		cfg.Datacenters = []node.Datacenter{{Name: "west", Addresses: []string{west.Node("a").HTTPAddr()}}}
 	}})
 	here, there := c.Node(c.Leader("default")), west.Node(west.Leader("default"))

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -87,7 +86,7 @@ func TestNoStaleReadAfterFailover(t *testing.T) {
 				w.Put("b", "k", "new")
 				ctx, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 				defer cancel()
-				if a, _, err := w.Node("a").Read(ctx, "default", kv.Query{Kind: kv.QueryGet, Key: "k"}, httpapi.Default); err == nil {
+				if a, _, err := w.Node("a").Read(ctx, "default", kv.Query{Kind: kv.QueryGet, Key: "k"}, node.Default); err == nil {
 					t.Errorf("the old leader returned %q", a.Entries[0].Value)
 				}
 			})

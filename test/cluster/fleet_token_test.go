@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -122,7 +121,7 @@ func TestLeakingHostSparesItsFleet(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
 			virtual.Test(t, func(t *testing.T) {
-				deny := withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})
+				deny := withACLBlock(node.ACLConfig{InitialManagementToken: "root"})
 				c, ca, _ := secure(t, Options{Servers: 1}, limitedTo(&tc.limits), deny, withHosts, func(cfg *node.Config) { cfg.Limits.DataQuota = 1 << 20 })
 				bundle, err := pki.Load(ca.dir("root").Node(), pki.Identity{}, time.Now())
 				ca.fatal(err)

@@ -14,7 +14,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
@@ -46,7 +45,7 @@ func newGameDay(t *testing.T) *gameDay {
 	g, issue := new(gameDay), ownCA(t)
 	g.Cluster = New(t, Options{ID: clusterID, Configure: func(cfg *node.Config) {
 		secured(issue)(cfg)
-		withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+		withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		if cfg.Node == "b" {
 			cfg.TimeOfDay = func() time.Time { return time.Now().Add(time.Duration(g.skew.Load())) }
 		}

@@ -16,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
@@ -176,7 +175,7 @@ func TestAllLeaveAtOnce(t *testing.T) {
 			c.Start(name)
 		}
 		leader := c.Leader("default")
-		if got := c.Get(leader, "k", httpapi.Consistent); got != "v" {
+		if got := c.Get(leader, "k", node.Consistent); got != "v" {
 			t.Errorf("the key has %q", got)
 		}
 		Eventually(t, "all servers to be voters again", func() error {

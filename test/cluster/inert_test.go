@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -49,7 +49,7 @@ func TestAnonymousRequestsStayOutOfLog(t *testing.T) {
 		`[{"Check": {"Verb": "delete-cas", "Check": {"Node": "db", "CheckID": "none"}}}]`,
 	}
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{ID: clusterID, Configure: withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})})
+		c := New(t, Options{ID: clusterID, Configure: withACLBlock(node.ACLConfig{InitialManagementToken: "root"})})
 		follower := c.Node(c.Follower("default"))
 		c.createServiceToken(follower, appToken, "web")
 		c.expectResponse(follower, "PUT /v1/catalog/register"+asRoot, externalNode, http.StatusOK, "true")
@@ -59,7 +59,7 @@ func TestAnonymousRequestsStayOutOfLog(t *testing.T) {
 			if !c.appends(leader, func() { c.request(follower, http.MethodPut, "/v1/kv/k"+asRoot, "v") }) {
 				t.Fatal("the test does not notice a write")
 			}
-			for _, route := range httpapi.Routes() {
+			for _, route := range node.Routes() {
 				path := route.Path
 				if strings.HasSuffix(path, "/") {
 					path += unknownID
@@ -91,7 +91,7 @@ func TestAnonymousRequestsStayOutOfLog(t *testing.T) {
 func TestLaggingFollowerDoesNotDropWrites(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{ID: clusterID, Configure: withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})})
+		c := New(t, Options{ID: clusterID, Configure: withACLBlock(node.ACLConfig{InitialManagementToken: "root"})})
 		name := c.Follower("default")
 		leader, follower := c.Node(c.Leader("default")), c.Node(name)
 		c.createServiceToken(follower, appToken, "web")

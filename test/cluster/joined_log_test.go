@@ -9,8 +9,8 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -24,7 +24,7 @@ func TestEmptiedLogOfJoinedServer(t *testing.T) {
 		c.Stop(name)
 		c.blank(name)
 		Eventually(t, "the new server to be ready", c.Start(name).Ready)
-		if got := c.Get(name, "k", httpapi.Stale); got != "v" {
+		if got := c.Get(name, "k", node.Stale); got != "v" {
 			t.Fatalf("k is %q", got)
 		}
 		c.Stop(name)

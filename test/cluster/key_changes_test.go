@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
@@ -26,10 +25,10 @@ func TestKeyChanges(t *testing.T) {
 		issue := ownCA(t)
 		c := New(t, Options{ID: clusterID, Configure: func(cfg *node.Config) {
 			secured(issue)(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})
 		accessor := c.createAppToken(c.Node(c.Leader("default")), `key_prefix "app/" { policy = "read" } key_prefix "app/secret" { policy = "deny" }`)
-		web := c.clientOn(c.net.base, "web", "a", withACLBlock(httpapi.ACLConfig{}), func(cfg *node.Config) { cfg.Security = issue(clientNodeRole, "web") })
+		web := c.clientOn(c.net.base, "web", "a", withACLBlock(node.ACLConfig{}), func(cfg *node.Config) { cfg.Security = issue(clientNodeRole, "web") })
 		write := func(request string) { c.expectResponse(web, request+"token=root", "", http.StatusOK, "true") }
 		appAt := func(at endpoint) *api.Client {
 			client, err := c.newAPI(api.Config{Addresses: []string{at.HTTPAddr()}, Header: http.Header{"X-Consul-Token": {appToken}}})

@@ -17,7 +17,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
@@ -28,7 +27,7 @@ func keyViewCluster(t *testing.T) (c *Cluster, web *node.Client, accessor string
 	issue := ownCA(t)
 	c = New(t, Options{ID: clusterID, Configure: func(cfg *node.Config) {
 		secured(issue)(cfg)
-		withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+		withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 	}})
 	accessor = c.createAppToken(c.Node(c.Leader("default")), `key_prefix "app/" { policy = "read" } key_prefix "app/secret/" { policy = "deny" }`)
 	web = c.clientOn(&view{net: c.net, node: "web"}, "web", "a", func(cfg *node.Config) {
@@ -124,7 +123,7 @@ func TestKeyViews(t *testing.T) {
 			c.Kill(name)
 		}
 		start := time.Now()
-		if r := <-waiting; r.body != httpapi.ErrNoLeader.Error() || time.Since(start) > 10*time.Second {
+		if r := <-waiting; r.body != node.ErrNoLeader.Error() || time.Since(start) > 10*time.Second {
 			t.Errorf("a watch without servers, after %v: %+v", time.Since(start), r)
 		}
 		time.Sleep(2 * time.Minute)
@@ -205,7 +204,7 @@ func TestCutOffIdleWatchFailsInTime(t *testing.T) {
 					cut := time.Now().Add(quiet)
 					time.AfterFunc(quiet, func() { network.muted.Store(true) })
 					r := c.read(web, "/v1/kv/lock?wait=1m&index="+index+mode)
-					if took := time.Since(cut); r.body != httpapi.ErrNoLeader.Error() || took > 10*time.Second {
+					if took := time.Since(cut); r.body != node.ErrNoLeader.Error() || took > 10*time.Second {
 						t.Errorf("cut after %v: %q after %v", quiet, r.body, took)
 					}
 					c.stopClient(web)
@@ -233,7 +232,7 @@ func TestCutOffWatchesFailInTime(t *testing.T) {
 			for rest := 100 * time.Millisecond; rest < 12*time.Second; rest += 500 * time.Millisecond {
 				watches.Go(func() {
 					r := c.read(web, fmt.Sprintf("/v1/kv/lock?index=%s&wait=%v", index, quiet+rest))
-					if took := time.Since(cut); r.body != httpapi.ErrNoLeader.Error() || took > 10*time.Second {
+					if took := time.Since(cut); r.body != node.ErrNoLeader.Error() || took > 10*time.Second {
 						t.Errorf("cut after %v, with %v left to wait: %q after %v", quiet, rest, r.body, took)
 					}
 				})

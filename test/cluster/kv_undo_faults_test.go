@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -35,7 +34,7 @@ type undoSite struct {
 
 func newUndoSite(t *testing.T, configure ...func(*node.Config)) *undoSite {
 	issue := ownCA(t)
-	configure = append(configure, secured(issue), withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"}))
+	configure = append(configure, secured(issue), withACLBlock(node.ACLConfig{InitialManagementToken: "root"}))
 	s := &undoSite{Cluster: New(t, Options{ID: clusterID, Side: true, Configure: func(cfg *node.Config) {
 		for _, change := range configure {
 			change(cfg)
@@ -103,7 +102,7 @@ func (l *lostTree) rewriteEnds(server string) {
 }
 
 // wantKeys requires the newer keys, and all old ones with the index of an undo. If that is 0, no old key may exist.
-func (l *lostTree) wantKeys(server string, consistency httpapi.Consistency, undone uint64) {
+func (l *lostTree) wantKeys(server string, consistency node.Consistency, undone uint64) {
 	l.tb.Helper()
 	list, _, err := l.Node(server).Read(l.tb.Context(), "default", kv.Query{Kind: kv.QueryList, Key: l.prefix}, consistency)
 	l.must(err)
@@ -134,7 +133,7 @@ func (l *lostTree) wantUndone(done api.KVRestored) {
 	if done.KVCounts != (api.KVCounts{Created: len(l.old)}) || done.Final || done.Omitted.Skipped != len(rewritten) || !slices.Equal(skipped, rewritten) {
 		l.tb.Errorf("the report is %+v with %+v, want %d keys created and %q skipped", done, done.Omitted, len(l.old), rewritten)
 	}
-	l.wantKeys(l.Leader("default"), httpapi.Consistent, done.Change.First)
+	l.wantKeys(l.Leader("default"), node.Consistent, done.Change.First)
 }
 
 func (l *lostTree) undoThrough(client *api.Client) (api.KVRestored, error) {
@@ -233,7 +232,7 @@ func (l *lostTree) undoUnder(fault undoFault, rival *lostTree) {
 		return nil
 	}))
 	l.rewriteEnds(leader)
-	l.wantKeys(leader, httpapi.Default, 0)
+	l.wantKeys(leader, node.Default, 0)
 
 	stopWriter := l.startWriter(follower)
 	defer stopWriter()
@@ -245,7 +244,7 @@ func (l *lostTree) undoUnder(fault undoFault, rival *lostTree) {
 		if err == nil || !strings.Contains(err.Error(), fault.refusal) {
 			l.tb.Fatalf("the first attempt: %v, want %q", err, fault.refusal)
 		}
-		l.wantKeys(l.Leader("default"), httpapi.Consistent, 0)
+		l.wantKeys(l.Leader("default"), node.Consistent, 0)
 		done, err = l.undoThrough(client)
 	}
 	l.must(err)
@@ -299,13 +298,13 @@ func TestStagedUndoSurvivesRestarts(t *testing.T) {
 		send(l.keys[:3]...)
 		l.rewriteEnds(leader)
 		for _, name := range s.others(absent) {
-			l.wantKeys(name, httpapi.Consistent, 0)
+			l.wantKeys(name, node.Consistent, 0)
 			s.awaitSnapshot(name)
 		}
 		s.restartAll()
 		for _, name := range s.names {
 			Eventually(t, "the restart", s.Node(name).Ready)
-			l.wantKeys(name, httpapi.Stale, 0)
+			l.wantKeys(name, node.Stale, 0)
 		}
 		client = s.web
 		send(l.keys[3:]...)

@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
@@ -25,7 +24,7 @@ func TestKVUndoObeysPermissionsAndQuotas(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
 			gossiping(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})
 		c.awaitKVHistory()
 		a, web := c.Node("a"), c.client("web", "a")
@@ -82,7 +81,7 @@ func TestRunsRevealNoForbiddenKeys(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
 			gossiping(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})
 		c.awaitKVHistory()
 		web := c.client("web", "a")

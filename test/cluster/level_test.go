@@ -9,8 +9,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -51,7 +51,7 @@ func TestRaiseLevel(t *testing.T) {
 		c.awaitLevel("a", kv.FirstLevel)
 		follower := c.Follower("default")
 		err := c.Node(follower).RaiseLevel(t.Context(), "default")
-		if !errors.Is(err, httpapi.ErrRefused) || !strings.Contains(err.Error(), "c does not respond") {
+		if !errors.Is(err, node.ErrRefused) || !strings.Contains(err.Error(), "c does not respond") {
 			t.Errorf("raising the level with an unresponsive server: %v", err)
 		}
 		if l, err := c.Node(follower).Level(t.Context(), "default"); err != nil || l.Level != kv.FirstLevel || l.Known != 0 || l.Servers["a"] != kv.LatestLevel() {

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -78,7 +77,7 @@ func (c *Cluster) awaitExit(name, text string) {
 
 func (c *Cluster) wantValue(name, want string) {
 	c.tb.Helper()
-	if got := c.Get(name, "k", httpapi.Consistent); got != want {
+	if got := c.Get(name, "k", node.Consistent); got != want {
 		c.tb.Errorf("k = %q through %s, want %q", got, name, want)
 	}
 }

@@ -14,7 +14,6 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -57,7 +56,7 @@ var registers = porcupine.Model{
 // because raft's own lease makes the leader step down just as early, unless raft's main loop is blocked on a disk.
 func TestLinearizable(t *testing.T) {
 	t.Parallel()
-	for name, how := range map[string]httpapi.Consistency{"consistent": httpapi.Consistent, "default": httpapi.Default} {
+	for name, how := range map[string]node.Consistency{"consistent": node.Consistent, "default": node.Default} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			virtual.Test(t, func(t *testing.T) {
@@ -98,7 +97,7 @@ type history struct {
 func (h *history) now() int64 { return int64(time.Since(h.begun)) }
 
 // client reads and writes through n until stop is closed. Every written value is unique.
-func (h *history) client(n *node.Node, id int, how httpapi.Consistency, stop <-chan struct{}) {
+func (h *history) client(n *node.Node, id int, how node.Consistency, stop <-chan struct{}) {
 	h.clientOf(func(in register) (int, error) { return h.do(n, in, how) }, id, stop)
 }
 
@@ -134,7 +133,7 @@ func (h *history) clientOf(do func(register) (int, error), id int, stop <-chan s
 	}
 }
 
-func (h *history) do(n *node.Node, in register, how httpapi.Consistency) (int, error) {
+func (h *history) do(n *node.Node, in register, how node.Consistency) (int, error) {
 	ctx := context.Background()
 	if in.value >= 0 {
 		_, err := n.Apply(ctx, "default", kv.Command{Op: kv.OpPut, Key: in.key, Value: []byte(strconv.Itoa(in.value))})

@@ -16,7 +16,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
@@ -155,7 +154,7 @@ func TestListPathsAgree(t *testing.T) {
 }
 
 func compareListPaths(t *testing.T, m *listModel) {
-	c := New(t, Options{Configure: withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})})
+	c := New(t, Options{Configure: withACLBlock(node.ACLConfig{InitialManagementToken: "root"})})
 	leader := c.Leader("default")
 	c.createAppToken(c.Node(leader), m.policy())
 	for _, key := range m.keys {

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -19,10 +18,10 @@ import (
 
 // listed lists the keys under "list/" and counts the values that start with word. If between is not nil, it is called
 // once, after the first page. The list must have at least two pages.
-func listed(t *testing.T, n *node.Node, how httpapi.Consistency, word string, between func()) (int, error) {
+func listed(t *testing.T, n *node.Node, how node.Consistency, word string, between func()) (int, error) {
 	t.Helper()
 	found, pieces := 0, 0
-	err := n.List(t.Context(), "default", kv.Query{Kind: kv.QueryList, Key: "list/"}, how, func(a kv.Answer, _ httpapi.Meta) error {
+	err := n.List(t.Context(), "default", kv.Query{Kind: kv.QueryList, Key: "list/"}, how, func(a kv.Answer, _ node.Meta) error {
 		for _, e := range a.Entries {
 			if bytes.HasPrefix(e.Value, []byte(word)) {
 				found++
@@ -60,7 +59,7 @@ func TestListWhileASnapshotIsInstalled(t *testing.T) {
 		behind := c.Follower("default")
 		putList(c, leader, "old")
 		Eventually(t, "the follower to have the list", func() error {
-			if got := c.Get(behind, fmt.Sprint("list/", listKeys-1), httpapi.Stale); got == "" {
+			if got := c.Get(behind, fmt.Sprint("list/", listKeys-1), node.Stale); got == "" {
 				return errors.New("not yet")
 			}
 			return nil
@@ -84,10 +83,10 @@ func TestListWhileASnapshotIsInstalled(t *testing.T) {
 			}
 			return fmt.Errorf("snapshots %q, the follower has entry %d", found, has)
 		})
-		n, err := listed(t, c.Node(behind), httpapi.Stale, "old", func() {
+		n, err := listed(t, c.Node(behind), node.Stale, "old", func() {
 			c.Isolate(behind, false)
 			Eventually(t, "the follower to catch up", func() error {
-				if got := c.Get(behind, fmt.Sprint("list/", listKeys-1), httpapi.Stale); got[:3] != "new" {
+				if got := c.Get(behind, fmt.Sprint("list/", listKeys-1), node.Stale); got[:3] != "new" {
 					return fmt.Errorf("got %q", got[:3])
 				}
 				return nil
@@ -96,7 +95,7 @@ func TestListWhileASnapshotIsInstalled(t *testing.T) {
 		if err != nil || n != listKeys {
 			t.Errorf("the in-flight list has %d of %d old values: %v", n, listKeys, err)
 		}
-		if n, err := listed(t, c.Node(behind), httpapi.Stale, "new", nil); err != nil || n != listKeys {
+		if n, err := listed(t, c.Node(behind), node.Stale, "new", nil); err != nil || n != listKeys {
 			t.Errorf("the next list has %d of %d new values: %v", n, listKeys, err)
 		}
 	})
@@ -113,17 +112,17 @@ func TestListWhileTheLeaderChanges(t *testing.T) {
 		for stopped := false; !stopped; {
 			leader := c.Leader("default")
 			through = c.Follower("default")
-			_, err := listed(t, c.Node(through), httpapi.Default, "v", func() {
+			_, err := listed(t, c.Node(through), node.Default, "v", func() {
 				if State(c.Node(leader), "default") == "Leader" { // on a busy machine another node may lead by now
 					c.Stop(leader)
 					stopped = true
 				}
 			})
-			if stopped && !errors.Is(err, httpapi.ErrCutOff) {
+			if stopped && !errors.Is(err, node.ErrCutOff) {
 				t.Errorf("interrupted list: got %v, want ErrCutOff", err)
 			}
 		}
-		for _, how := range []httpapi.Consistency{httpapi.Default, httpapi.Consistent} {
+		for _, how := range []node.Consistency{node.Default, node.Consistent} {
 			if n, err := listed(t, c.Node(through), how, "v", nil); err != nil || n != listKeys {
 				t.Errorf("consistency %d: %d of %d values: %v", how, n, listKeys, err)
 			}

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
@@ -26,7 +25,7 @@ func TestLogin(t *testing.T) {
 		const root = "?token=root"
 		c := New(t, Options{Configure: func(cfg *node.Config) {
 			gossiping(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})
 		server := c.Node(c.Leader("default"))
 		c.awaitResponse(server, "/v1/acl/tokens"+root, "Initial Management")

@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -99,7 +98,7 @@ func TestAllDataDisksStall(t *testing.T) {
 				return err
 			})
 			for i := written - keys; i < written; i++ {
-				if got := c.Get(name, fmt.Sprint("k", i%keys), httpapi.Stale); got != fmt.Sprint(i, padding) {
+				if got := c.Get(name, fmt.Sprint("k", i%keys), node.Stale); got != fmt.Sprint(i, padding) {
 					t.Fatalf("node %s lacks write %d", name, i)
 				}
 			}

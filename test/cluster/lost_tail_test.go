@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -44,7 +43,7 @@ func TestDiskReturnsToACleanStop(t *testing.T) {
 		c.Start(bad)
 		time.Sleep(time.Until(back))
 		c.Start(good)
-		if c.Get(bad, "k", httpapi.Consistent) != "v" {
+		if c.Get(bad, "k", node.Consistent) != "v" {
 			t.Error("the acknowledged write was lost")
 		}
 	})
@@ -113,7 +112,7 @@ func TestBlankSideDisks(t *testing.T) {
 			}
 			c.Start(name)
 		}
-		if c.Get("a", "k", httpapi.Consistent) != "v" {
+		if c.Get("a", "k", node.Consistent) != "v" {
 			t.Error("the data was lost")
 		}
 	})

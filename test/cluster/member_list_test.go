@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -19,7 +19,7 @@ func TestMembers(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
 		leader := c.Leader("default")
-		members := func(name string, how httpapi.Consistency) httpapi.Members {
+		members := func(name string, how node.Consistency) node.Members {
 			t.Helper()
 			all, _, err := c.Node(name).Members(t.Context(), "default", how)
 			if err != nil {
@@ -29,9 +29,9 @@ func TestMembers(t *testing.T) {
 		}
 		var index uint64
 		Eventually(t, "every node to have the full member list", func() error {
-			index = members(leader, httpapi.Default).Index
+			index = members(leader, node.Default).Index
 			for _, name := range c.Names() {
-				all := members(name, httpapi.Stale)
+				all := members(name, node.Stale)
 				if all.Index != index || len(all.Servers) != 3 {
 					return fmt.Errorf("%s has %+v, the leader index %d", name, all, index)
 				}
@@ -53,7 +53,7 @@ func TestMembers(t *testing.T) {
 			return err
 		})
 		next := c.LeaderOther("default", leader)
-		all := members(leader, httpapi.Default)
+		all := members(leader, node.Default)
 		if all.Index != index || all.Leader != next {
 			t.Errorf("after an election: %+v, and the index was %d", all, index)
 		}
@@ -66,7 +66,7 @@ func TestMembers(t *testing.T) {
 			c.Stop(name)
 		}
 		c.Start(leader)
-		for _, m := range members(leader, httpapi.Stale).Servers {
+		for _, m := range members(leader, node.Stale).Servers {
 			if m.Alive != (m.Node == leader) || m.Address == "" {
 				t.Errorf("member reported by a node that started alone: %+v", m)
 			}

@@ -18,7 +18,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
@@ -71,7 +70,7 @@ func (c *Cluster) wantNoQuorum(name string) {
 	c.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), 2*time.Second)
 	defer cancel()
-	if a, _, err := c.Node(name).Read(ctx, "default", kv.Query{Kind: kv.QueryGet, Key: "k"}, httpapi.Consistent); err == nil {
+	if a, _, err := c.Node(name).Read(ctx, "default", kv.Query{Kind: kv.QueryGet, Key: "k"}, node.Consistent); err == nil {
 		c.tb.Errorf("a consistent read succeeded without a quorum: %+v", a)
 	}
 }
@@ -108,7 +107,7 @@ func TestDemotedWhileAway(t *testing.T) {
 			c.Start(name)
 		}
 		votes(5)
-		if got := c.Get(away[0], "k", httpapi.Consistent); got != "v2" {
+		if got := c.Get(away[0], "k", node.Consistent); got != "v2" {
 			t.Errorf("k is %q", got)
 		}
 	})
@@ -144,7 +143,7 @@ func TestNewNode(t *testing.T) {
 			}
 			return nil
 		})
-		if got := c.Get("d", "k", httpapi.Consistent); got != "v" {
+		if got := c.Get("d", "k", node.Consistent); got != "v" {
 			t.Errorf("k is %q", got)
 		}
 		if err := c.Node("a").SetServers(c.Config("d").Servers[1:]); !errors.Is(err, node.ErrConfig) {
@@ -279,7 +278,7 @@ func lostDisk(t *testing.T, lose func(c *Cluster, name string)) {
 		}
 		return nil
 	})
-	if got := c.Get(lost, "k", httpapi.Consistent); got != "v" {
+	if got := c.Get(lost, "k", node.Consistent); got != "v" {
 		t.Errorf("k is %q", got)
 	}
 	third := ""
@@ -407,7 +406,7 @@ func TestBlankServerDoesNotVote(t *testing.T) {
 		})
 		c.wantNoQuorum(behind)
 		c.Start(leader)
-		if got := c.Get(behind, "k", httpapi.Consistent); got != "acknowledged" {
+		if got := c.Get(behind, "k", node.Consistent); got != "acknowledged" {
 			t.Errorf("k is %q", got)
 		}
 	})
@@ -457,7 +456,7 @@ func TestOlderCopy(t *testing.T) {
 		c.Start(behind)
 		c.wantNoQuorum(behind)
 		c.Start(leader)
-		if got := c.Get(behind, "k", httpapi.Consistent); got != "acknowledged" {
+		if got := c.Get(behind, "k", node.Consistent); got != "acknowledged" {
 			t.Errorf("k is %q", got)
 		}
 		Eventually(t, "the older copy to catch up", func() error {
@@ -518,7 +517,7 @@ func TestAllAddressesChange(t *testing.T) {
 			c.Start(name)
 		}
 		leader := c.Leader("default")
-		if got := c.Get(leader, "k", httpapi.Consistent); got != "v" {
+		if got := c.Get(leader, "k", node.Consistent); got != "v" {
 			t.Errorf("k is %q", got)
 		}
 		Eventually(t, "the configuration to have the new addresses", func() error {

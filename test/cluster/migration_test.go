@@ -16,7 +16,6 @@ import (
 	"github.com/hashicorp/consul/sdk/freeport"
 	"github.com/miekg/dns"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
@@ -116,7 +115,7 @@ func TestMigrationIsEnforcedByTheLeader(t *testing.T) {
 		if _, err := follower.Apply(t.Context(), "default", kv.Command{Op: kv.OpPut, Key: "k"}); err == nil || !strings.Contains(err.Error(), migratingText) {
 			t.Errorf("a write: %v", err)
 		}
-		if _, _, err := follower.Read(t.Context(), "default", kv.Query{Kind: kv.QueryGet, Key: "missing"}, httpapi.Default); err == nil || !strings.Contains(err.Error(), migratingText) {
+		if _, _, err := follower.Read(t.Context(), "default", kv.Query{Kind: kv.QueryGet, Key: "missing"}, node.Default); err == nil || !strings.Contains(err.Error(), migratingText) {
 			t.Errorf("a read: %v", err)
 		}
 	})
@@ -130,7 +129,7 @@ func TestRestoredMigrationStaysClosed(t *testing.T) {
 		c := New(t, Options{Servers: 1})
 		c.Put("a", "own", "v")
 		p := c.beginMigration("a", 0)
-		archive, _, err := c.Node("a").Archive(t.Context(), "", httpapi.Default)
+		archive, _, err := c.Node("a").Archive(t.Context(), "", node.Default)
 		if err != nil {
 			t.Fatal(err)
 		}

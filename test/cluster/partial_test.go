@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -33,7 +32,7 @@ func TestPartialPartition(t *testing.T) {
 				start := time.Now()
 				w.Put("b", "k", "v")
 				longest = max(longest, time.Since(start))
-				for _, consistency := range []httpapi.Consistency{httpapi.Default, httpapi.Consistent} {
+				for _, consistency := range []node.Consistency{node.Default, node.Consistent} {
 					want := fmt.Sprint(start, consistency)
 					if w.Put("c", "k", want); w.Get("b", "k", consistency) != want {
 						t.Fatalf("a read at b with consistency %v missed an acknowledged write", consistency)
@@ -65,7 +64,7 @@ func TestPartialPartitionWithACLs(t *testing.T) {
 		const root, id, secret = "token=root", "6f1b0c52-0000-4000-8000-000000000001", "6f1b0c52-0000-4000-8000-000000000002"
 		c := New(t, Options{Configure: func(cfg *node.Config) {
 			gossiping(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})
 		leader, follower := c.Leader("default"), c.Follower("default")
 		at := c.Node(leader)

@@ -17,7 +17,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
@@ -193,7 +192,7 @@ func TestTransferToStoppedFollower(t *testing.T) {
 		r.choose("a")
 		r.Stop("c")
 		r.Put("a", "k", "v2")
-		if err := r.Node("a").TransferLeader(t.Context(), "default", "c"); !errors.Is(err, httpapi.ErrRefused) {
+		if err := r.Node("a").TransferLeader(t.Context(), "default", "c"); !errors.Is(err, node.ErrRefused) {
 			t.Errorf("the transfer returned %v", err)
 		}
 		r.Put("b", "k", "v3")

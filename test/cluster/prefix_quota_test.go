@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -78,7 +77,7 @@ func TestPrefixQuotaUnderConcurrentWrites(t *testing.T) {
 
 				keys := 0
 				for _, partition := range tc.partitions {
-					list, _, err := c.Node(via[0]).Read(t.Context(), partition, kv.Query{Kind: kv.QueryKeys, Key: "team/"}, httpapi.Consistent)
+					list, _, err := c.Node(via[0]).Read(t.Context(), partition, kv.Query{Kind: kv.QueryKeys, Key: "team/"}, node.Consistent)
 					if err != nil {
 						t.Fatal(err)
 					}

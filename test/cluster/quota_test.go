@@ -12,7 +12,6 @@ import (
 
 	"github.com/google/uuid"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -87,7 +86,7 @@ func TestOperationAtTheQuota(t *testing.T) {
 		const app = "token=" + appToken
 		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
 			limitedTo(&node.Limits{DataQuota: 64 << 10})(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})
 		n := c.Node(c.Leader("default"))
 		c.awaitResponse(n, "/v1/health/node/a?token=root", "passing")

@@ -17,7 +17,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -85,7 +84,7 @@ func newSite(t *testing.T) *site {
 	s, issue := &site{links: virtual.NewNetwork(virtual.LocalHop, siteIPs)}, ownCA(t)
 	s.Cluster = New(t, Options{ID: clusterID, Configure: func(cfg *node.Config) {
 		if secured(issue)(cfg); cfg.Node != "" {
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 			cfg.Network, cfg.Timing = sitePort{s.links.Attach(cfg.Node), s, cfg.Node}, node.Timing{}
 		}
 	}})

@@ -12,7 +12,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
@@ -41,7 +40,7 @@ func TestMajorityGone(t *testing.T) {
 					c.Put("a", fmt.Sprint("k", i), "v")
 				}
 				Eventually(t, "the surviving server to have all keys", func() error {
-					if c.Get("a", "k19", httpapi.Stale) == "" {
+					if c.Get("a", "k19", node.Stale) == "" {
 						return errors.New("the last key is missing")
 					}
 					return nil
@@ -58,7 +57,7 @@ func TestMajorityGone(t *testing.T) {
 				c.Stop("a")
 				c.Start("a")
 				for i := range 20 {
-					if got := c.Get("a", fmt.Sprint("k", i), httpapi.Consistent); got != "v" {
+					if got := c.Get("a", fmt.Sprint("k", i), node.Consistent); got != "v" {
 						t.Errorf("k%d is %q", i, got)
 					}
 				}

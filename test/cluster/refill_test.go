@@ -17,7 +17,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
@@ -48,7 +47,7 @@ func (c *Cluster) wantMarked(count int, names ...string) {
 	for _, name := range names {
 		Eventually(c.tb, name+" to be ready", c.Node(name).Ready)
 		for i := range count {
-			if c.Get(name, fmt.Sprint("k", i), httpapi.Stale) != markedValue(i) {
+			if c.Get(name, fmt.Sprint("k", i), node.Stale) != markedValue(i) {
 				c.tb.Fatalf("node %s lacks value %d", name, i)
 			}
 		}

@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -150,7 +149,7 @@ func TestScaleDownAndBack(t *testing.T) {
 			c.Start(name)
 		}
 		c.awaitRaft("d", "a b c d e")
-		if got := c.Get("d", "k", httpapi.Stale); got != "v2" {
+		if got := c.Get("d", "k", node.Stale); got != "v2" {
 			t.Errorf("k is %q", got)
 		}
 	})

@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
@@ -154,7 +153,7 @@ func TestRecoveryCountsRemovedServers(t *testing.T) {
 				c.putPeers(at, "["+strings.Join(peers, ", ")+"]")
 				c.Start(at)
 				c.awaitRaft("e", "a d e")
-				if got := c.Get("e", "k", httpapi.Consistent); got != "v2" {
+				if got := c.Get("e", "k", node.Consistent); got != "v2" {
 					t.Errorf("k is %q", got)
 				}
 			})

@@ -10,8 +10,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -58,7 +58,7 @@ func TestReplicationAcrossRegions(t *testing.T) {
 		awaitValue := func(name, value string) func() {
 			return func() {
 				Eventually(t, name+" to apply the write", func() error {
-					if got := w.Get(name, "k", httpapi.Stale); got != value {
+					if got := w.Get(name, "k", node.Stale); got != value {
 						return fmt.Errorf("it has %q", got)
 					}
 					return nil
@@ -79,7 +79,7 @@ func TestReplicationAcrossRegions(t *testing.T) {
 		}
 		reads := make([]time.Duration, 7) // some have to open a connection
 		for i := range reads {
-			reads[i] = timed(func() { w.Get("a", "k", httpapi.Consistent) })
+			reads[i] = timed(func() { w.Get("a", "k", node.Consistent) })
 		}
 		slices.Sort(reads)
 		within("the median consistent read", reads[len(reads)/2], nearTrip)

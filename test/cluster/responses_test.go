@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"net/http/httptest"
 	"os"
 	"regexp"
 	"slices"
@@ -19,8 +18,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi/httpapitest"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -28,11 +25,11 @@ import (
 
 var updateGolden = flag.Bool("update", false, "rewrite golden files")
 
-// TestRouteResponses records the status and the error of every route for each kind of backend.
+// TestRouteResponses records the status and the error of every route on a server and on a client node.
 func TestRouteResponses(t *testing.T) {
 	t.Parallel()
 	configure := func(cfg *node.Config) {
-		withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+		withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		cfg.Stop = func() {}
 	}
 	start := func(t *testing.T) *Cluster {
@@ -45,22 +42,13 @@ func TestRouteResponses(t *testing.T) {
 		return c
 	}
 	for name, open := range map[string]func(*testing.T) (address string, send sendFunc){
-		"minimal": func(*testing.T) (string, sendFunc) {
-			backend := struct{ httpapi.Backend }{httpapitest.NewMemory()} // hides the optional interfaces
-			handler := httpapi.NewHandler(httpapi.Config{Backend: backend, ServersByNodeID: true, Stop: func() {}})
-			return "localhost", func(r *http.Request) (*http.Response, error) {
-				w := httptest.NewRecorder()
-				handler.ServeHTTP(w, r)
-				return w.Result(), nil
-			}
-		},
 		"server": func(t *testing.T) (string, sendFunc) {
 			c := start(t)
 			return c.Node("a").HTTPAddr(), c.http().Do
 		},
 		"client": func(t *testing.T) (string, sendFunc) {
 			c := start(t)
-			web := c.clientOn(c.net.base, "web", "a", configure, withACLBlock(httpapi.ACLConfig{}))
+			web := c.clientOn(c.net.base, "web", "a", configure, withACLBlock(node.ACLConfig{}))
 			c.awaitResponse(web, "/v1/catalog/node/web"+asRoot, `"Node":"web"`)
 			c.awaitResponse(web, "/v1/agent/members"+asRoot, `"Name":"a"`) // it has joined the gossip
 			return web.HTTPAddr(), c.http().Do
@@ -79,13 +67,13 @@ func TestRouteResponses(t *testing.T) {
 	}
 }
 
-// routeRequests returns a request for each route and method, and those that reach an optional interface only with a parameter.
+// routeRequests returns a request for each route and method, and those that reach a method of the backend only with a parameter.
 func routeRequests() []string {
 	all := []string{
 		"GET /v1/kv/?recurse", "GET /v1/kv/?keys&limit=1", "GET /v1/kv/k?stale", "GET /v1/kv/k?index=1000000&wait=1s",
 		"POST /v1/snapshot?dry-run", "DELETE /v1/operator/raft/peer?id=none", "POST /v1/operator/raft/transfer-leader?id=none",
 	}
-	for _, route := range httpapi.Routes() {
+	for _, route := range node.Routes() {
 		path := route.Path
 		if strings.HasSuffix(path, "/") && path != "/v1/agent/join/" { // a join would look the name up
 			path += unknownID

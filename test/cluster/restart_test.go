@@ -15,7 +15,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
@@ -46,13 +45,13 @@ func TestRestart(t *testing.T) {
 					c.Start(name)
 				}
 				leader = c.Leader("default")
-				if got := c.Get(leader, "k49", httpapi.Default); got != "v49" {
+				if got := c.Get(leader, "k49", node.Default); got != "v49" {
 					t.Errorf("after the restart: %q", got)
 				}
 				if got := c.Put(leader, "next", "").Index; got != index+1 {
 					t.Errorf("the index went from %d to %d", index, got)
 				}
-				a, _, err := c.Node("b").Read(t.Context(), "p2", kv.Query{Kind: kv.QueryGet, Key: "k"}, httpapi.Consistent)
+				a, _, err := c.Node("b").Read(t.Context(), "p2", kv.Query{Kind: kv.QueryGet, Key: "k"}, node.Consistent)
 				if err != nil || !a.Found || string(a.Entries[0].Value) != "in p2" {
 					t.Errorf("p2: %+v, %v", a, err)
 				}
@@ -89,7 +88,7 @@ func TestStoresInAnotherOrder(t *testing.T) {
 		c.Config("a").Stores = given
 		c.Start("a")
 		c.Leader("default")
-		if got := c.Get("a", "k", httpapi.Consistent); got != "v" {
+		if got := c.Get("a", "k", node.Consistent); got != "v" {
 			t.Errorf("k is %q", got)
 		}
 	})
@@ -121,7 +120,7 @@ func TestSnapshotToLaggingFollower(t *testing.T) {
 		c.Start(behind)
 		Eventually(t, "the follower to catch up", func() error {
 			for key, want := range map[string]string{"before": "v", "after": "w", "k9": "199"} {
-				if got := c.Get(behind, key, httpapi.Stale); got != want {
+				if got := c.Get(behind, key, node.Stale); got != want {
 					return fmt.Errorf("%s is %q", key, got)
 				}
 			}

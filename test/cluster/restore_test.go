@@ -18,7 +18,6 @@ import (
 	"github.com/anishathalye/porcupine"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -37,7 +36,7 @@ func (c *Cluster) putState(name, word string) {
 // stateOf returns the word that putState wrote to a node's keys, and the index of the read. It returns an error if keys
 // are missing or belong to different states.
 func stateOf(n *node.Node) (word string, index uint64, err error) {
-	a, _, err := n.Read(context.Background(), "default", kv.Query{Kind: kv.QueryList, Key: "state/"}, httpapi.Stale)
+	a, _, err := n.Read(context.Background(), "default", kv.Query{Kind: kv.QueryList, Key: "state/"}, node.Stale)
 	if err != nil {
 		return "", 0, err
 	}
@@ -71,7 +70,7 @@ func (c *Cluster) awaitState(word string) {
 
 func (c *Cluster) restore(name string, archive []byte) {
 	c.tb.Helper()
-	if err := c.Node(name).Restore(context.Background(), bytes.NewReader(archive), httpapi.RestoreOptions{}); err != nil {
+	if err := c.Node(name).Restore(context.Background(), bytes.NewReader(archive), node.RestoreOptions{}); err != nil {
 		c.tb.Fatalf("restoring through node %s: %v", name, err)
 	}
 }
@@ -202,7 +201,7 @@ func TestRestoreAcrossElection(t *testing.T) {
 		archive := mustSave(t, c, leader)
 		c.putState(leader, "newer")
 		r := &midpointReader{r: bytes.NewReader(archive), between: func() { c.Kill(leader) }}
-		if err := c.Node(through).Restore(t.Context(), r, httpapi.RestoreOptions{}); err != nil {
+		if err := c.Node(through).Restore(t.Context(), r, node.RestoreOptions{}); err != nil {
 			t.Fatal(err)
 		}
 		c.Start(leader)
@@ -226,7 +225,7 @@ func TestRestoreWaitsForDisks(t *testing.T) {
 		c.awaitStoreState(leader, api.StoreStalled)
 		done := make(chan error, 1)
 		go func() {
-			done <- c.Node(leader).Restore(context.Background(), bytes.NewReader(archive), httpapi.RestoreOptions{})
+			done <- c.Node(leader).Restore(context.Background(), bytes.NewReader(archive), node.RestoreOptions{})
 		}()
 		select {
 		case err := <-done:
@@ -255,14 +254,14 @@ func TestRestoreRefuses(t *testing.T) {
 		turned[len(turned)-100] ^= 1
 		for name, tc := range map[string]struct {
 			r    io.Reader
-			o    httpapi.RestoreOptions
+			o    node.RestoreOptions
 			want error
 		}{
-			"flipped bit":          {bytes.NewReader(turned), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
-			"truncated":            {bytes.NewReader(archive[:len(archive)-1]), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
-			"not an archive":       {strings.NewReader("text"), httpapi.RestoreOptions{}, httpapi.ErrBadArchive},
-			"the connection broke": {io.MultiReader(bytes.NewReader(archive[:len(archive)/2]), broken{}), httpapi.RestoreOptions{}, errBroken},
-			"no such partition":    {bytes.NewReader(archive), httpapi.RestoreOptions{Partition: "p2"}, httpapi.ErrRefused},
+			"flipped bit":          {bytes.NewReader(turned), node.RestoreOptions{}, node.ErrBadArchive},
+			"truncated":            {bytes.NewReader(archive[:len(archive)-1]), node.RestoreOptions{}, node.ErrBadArchive},
+			"not an archive":       {strings.NewReader("text"), node.RestoreOptions{}, node.ErrBadArchive},
+			"the connection broke": {io.MultiReader(bytes.NewReader(archive[:len(archive)/2]), broken{}), node.RestoreOptions{}, errBroken},
+			"no such partition":    {bytes.NewReader(archive), node.RestoreOptions{Partition: "p2"}, node.ErrRefused},
 		} {
 			if err := c.Node(leader).Restore(t.Context(), tc.r, tc.o); !errors.Is(err, tc.want) {
 				t.Errorf("%s: %v", name, err)
@@ -273,10 +272,10 @@ func TestRestoreRefuses(t *testing.T) {
 		// A cluster with a different ID and size accepts the archive only with OtherCluster.
 		other := New(t, Options{Servers: 1, ID: "5f1d3c52-0000-4000-8000-000000000002"})
 		n := other.Node(other.Leader("default"))
-		if err := n.Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{}); !errors.Is(err, httpapi.ErrRefused) {
+		if err := n.Restore(t.Context(), bytes.NewReader(archive), node.RestoreOptions{}); !errors.Is(err, node.ErrRefused) {
 			t.Errorf("restoring another cluster's archive: got %v, want ErrRefused", err)
 		}
-		if err := n.Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{OtherCluster: true}); err != nil {
+		if err := n.Restore(t.Context(), bytes.NewReader(archive), node.RestoreOptions{OtherCluster: true}); err != nil {
 			t.Error(err)
 		}
 		other.awaitState("saved")
@@ -309,7 +308,7 @@ func TestRestoreIsLinearizable(t *testing.T) {
 		var clients sync.WaitGroup
 		for i := range 6 {
 			n := c.Node(c.Names()[i%3])
-			clients.Go(func() { h.client(n, i, httpapi.Consistent, stop) })
+			clients.Go(func() { h.client(n, i, node.Consistent, stop) })
 		}
 		for i := range 8 {
 			through := c.Node(c.Names()[i%3])
@@ -319,9 +318,9 @@ func TestRestoreIsLinearizable(t *testing.T) {
 				time.AfterFunc(100*time.Millisecond, func() { c.Isolate(leader, false) })
 			}
 			call := h.now()
-			err := through.Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{})
+			err := through.Restore(t.Context(), bytes.NewReader(archive), node.RestoreOptions{})
 			end := h.now()
-			if errors.Is(err, httpapi.ErrOutcomeUnknown) {
+			if errors.Is(err, node.ErrOutcomeUnknown) {
 				end = int64(time.Hour)
 			} else if err != nil {
 				t.Errorf("restore %d: %v", i, err)
@@ -349,14 +348,14 @@ func TestRestoreNeedsTheLevel(t *testing.T) {
 		c.Put("a", "k", "saved")
 		archive := mustSave(t, c, "a")
 		c.Put("a", "k", "newer")
-		err := c.Node("b").Restore(t.Context(), bytes.NewReader(archive), httpapi.RestoreOptions{})
-		if !errors.Is(err, httpapi.ErrRefused) || !strings.Contains(err.Error(), "operator level -raise") {
+		err := c.Node("b").Restore(t.Context(), bytes.NewReader(archive), node.RestoreOptions{})
+		if !errors.Is(err, node.ErrRefused) || !strings.Contains(err.Error(), "operator level -raise") {
 			t.Errorf("got %v", err)
 		}
 		c.Start("c")
 		Eventually(t, "the level to rise", func() error { return c.Node("a").RaiseLevel(t.Context(), "default") })
 		c.restore("b", archive)
-		if got := c.Get("a", "k", httpapi.Consistent); got != "saved" {
+		if got := c.Get("a", "k", node.Consistent); got != "saved" {
 			t.Errorf("k is %q", got)
 		}
 	})
@@ -381,7 +380,7 @@ func TestRestoreOfLargeValueNeedsLevel11(t *testing.T) {
 		c.Put("a", "k", "v")
 		for _, level := range []uint64{kv.Level10, kv.Level11} {
 			apply(c, kv.Command{Op: kv.OpLevel, Index: level})
-			options := httpapi.RestoreOptions{OtherCluster: true}
+			options := node.RestoreOptions{OtherCluster: true}
 			dry := c.Node("a").CheckRestore(t.Context(), bytes.NewReader(archive), options)
 			err := c.Node("a").Restore(t.Context(), bytes.NewReader(archive), options)
 			if accepted := level == kv.Level11; (dry == nil) != accepted || (err == nil) != accepted {

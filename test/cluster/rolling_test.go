@@ -19,7 +19,6 @@ import (
 	"github.com/hashicorp/consul/sdk/freeport"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
 
@@ -82,7 +81,7 @@ func TestRollingRestarts(t *testing.T) {
 			c.Start(name)
 			want := c.Put(name, "mark", name).Index
 			Eventually(t, name+" to have caught up", func() error {
-				if got := c.Get(name, "mark", httpapi.Stale); got != name {
+				if got := c.Get(name, "mark", node.Stale); got != name {
 					return fmt.Errorf("it lacks entry %d", want)
 				}
 				return nil

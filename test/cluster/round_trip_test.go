@@ -14,7 +14,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -124,7 +123,7 @@ func TestResponsesCanBeSentBack(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				c := New(t, Options{Configure: func(cfg *node.Config) {
 					gossiping(cfg)
-					withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root", DefaultToken: "root"})(cfg)
+					withACLBlock(node.ACLConfig{InitialManagementToken: "root", DefaultToken: "root"})(cfg)
 					cfg.ConsulValues = consul
 				}})
 				server := c.Node(c.Leader("default"))

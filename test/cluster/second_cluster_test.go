@@ -13,7 +13,6 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -94,7 +93,7 @@ const (
 // denyingSeed returns a cluster with TLS and default deny, after emptySeed. Its nodes use the management token by default.
 func denyingSeed(t *testing.T, id string) *Cluster {
 	c, _, _ := secureCluster(t, gossiping, func(cfg *node.Config) {
-		cfg.Restrictions.ACL = httpapi.ACLConfig{Enabled: true, Deny: true, InitialManagementToken: seedToken, DefaultToken: seedToken}
+		cfg.Restrictions.ACL = node.ACLConfig{Enabled: true, Deny: true, InitialManagementToken: seedToken, DefaultToken: seedToken}
 	})
 	c.emptySeed(id)
 	c.awaitResponse(c.Node("a"), "/v1/acl/tokens", "Initial Management Token")

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -75,7 +74,7 @@ func serviceDefinitions(services ...string) (d node.Definitions) {
 }
 
 // startWithTokens starts the server "a" and the client node "n", with TLS and default deny.
-func startWithTokens(t *testing.T, tokens httpapi.ACLConfig, d node.Definitions) (*Cluster, *node.Client) {
+func startWithTokens(t *testing.T, tokens node.ACLConfig, d node.Definitions) (*Cluster, *node.Client) {
 	issue := ownCA(t)
 	c := New(t, Options{Servers: 1, ID: clusterID, Configure: func(cfg *node.Config) {
 		secured(issue)(cfg)
@@ -96,7 +95,7 @@ func TestTokensOfDefinitions(t *testing.T) {
 		const web = `{"name": "web", "check": {"ttl": "1h", "status": "passing"}}`
 		d := serviceDefinitions(web, `{"name": "vault", "check": {"ttl": "1h", "status": "passing"}}`, `{"name": "payments", "token": "`+missingToken+`"}`)
 		d.NodeMeta, d.Checks = map[string]string{"rack": "1"}, []json.RawMessage{[]byte(`{"id": "disk", "status": "passing"}`)}
-		c, n := startWithTokens(t, httpapi.ACLConfig{RegistrationToken: appToken}, d)
+		c, n := startWithTokens(t, node.ACLConfig{RegistrationToken: appToken}, d)
 		a := c.Node("a")
 		c.createServiceToken(a, appToken, "web") // after the start: the nodes retry
 		c.awaitInstances("web", "a", "n")
@@ -128,7 +127,7 @@ func TestTokensOfDefinitions(t *testing.T) {
 func TestTokenOfRegistrationIsDeleted(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c, n := startWithTokens(t, httpapi.ACLConfig{}, node.Definitions{})
+		c, n := startWithTokens(t, node.ACLConfig{}, node.Definitions{})
 		accessor := c.createServiceToken(c.Node("a"), appToken, "web")
 		c.createServiceToken(c.Node("a"), vaultToken, "web")
 		const service = `{"Name": "web", "Checks": [{"ID": "ttl", "TTL": "1h", "Status": "passing"}, {"ID": "alias", "AliasService": "target"}]}`
@@ -185,7 +184,7 @@ func TestNodeWithoutTokens(t *testing.T) {
 		issue := ownCA(t)
 		c := New(t, Options{Servers: 1, ID: clusterID, Configure: func(cfg *node.Config) {
 			secured(issue)(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})
 		a, old := c.Node("a"), credential{c: c, name: "n", certs: issue(clientNodeRole, "n")}
 		enforce := func(value string) {
@@ -225,7 +224,7 @@ func TestNodeWithoutTokens(t *testing.T) {
 func TestRestoreWithServiceTokens(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c, n := startWithTokens(t, httpapi.ACLConfig{}, node.Definitions{})
+		c, n := startWithTokens(t, node.ACLConfig{}, node.Definitions{})
 		a := c.Node("a")
 		c.createServiceToken(a, appToken, "web")
 		c.awaitResponse(n, "/v1/health/node/n"+asRoot, "serfHealth")

@@ -13,7 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -48,13 +47,13 @@ func TestSessionExpires(t *testing.T) {
 		}
 		c.Kill(leader)
 		Eventually(t, "the next leader to expire the session", func() error {
-			a, _, err := c.Node(follower).Read(t.Context(), "default", kv.Query{Kind: kv.QueryGet, Key: "k"}, httpapi.Default)
+			a, _, err := c.Node(follower).Read(t.Context(), "default", kv.Query{Kind: kv.QueryGet, Key: "k"}, node.Default)
 			if err == nil && a.Entries[0].Session != "" {
 				err = errors.New("the key is locked")
 			}
 			return err
 		})
-		if _, err := c.Node(follower).RenewSession(t.Context(), "default", "s"); !errors.Is(err, httpapi.ErrNoSession) {
+		if _, err := c.Node(follower).RenewSession(t.Context(), "default", "s"); !errors.Is(err, node.ErrNoSession) {
 			t.Errorf("renewing an expired session: got %v, want ErrNoSession", err)
 		}
 	})
@@ -114,7 +113,7 @@ func TestElectionsDoNotExtendSessions(t *testing.T) {
 // sessions returns the IDs of all sessions.
 func (c *Cluster) sessions(via string) (ids []string) {
 	c.tb.Helper()
-	a, _, err := c.Node(via).Read(c.tb.Context(), "default", kv.Query{Kind: kv.QuerySessions}, httpapi.Default)
+	a, _, err := c.Node(via).Read(c.tb.Context(), "default", kv.Query{Kind: kv.QuerySessions}, node.Default)
 	if err != nil {
 		c.tb.Fatal(err)
 	}

@@ -15,7 +15,6 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
@@ -43,11 +42,11 @@ func TestSharedCluster(t *testing.T) {
 		issue := ownCA(t)
 		c := New(t, Options{ID: clusterID, Configure: func(cfg *node.Config) {
 			secured(issue)(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 			cfg.Limits = node.Limits{DataQuota: 64 << 10, Read: node.Rate{PerClient: rate}, Write: node.Rate{PerClient: rate}}
 		}})
 		accessor := c.createAppToken(c.Node(c.Leader("default")), `key_prefix "app/" { policy = "write" } service "app" { policy = "write" }`)
-		web := c.clientOn(&view{net: c.net, node: "web"}, "web", "a", withACLBlock(httpapi.ACLConfig{}), func(cfg *node.Config) {
+		web := c.clientOn(&view{net: c.net, node: "web"}, "web", "a", withACLBlock(node.ACLConfig{}), func(cfg *node.Config) {
 			cfg.Security, cfg.HTTPSAddress = issue(clientNodeRole, "web"), "127.0.0.1:0"
 		})
 		c.expectResponse(web, "PUT /v1/kv/app/k?"+app, "v", http.StatusOK, "true")
@@ -114,7 +113,7 @@ func TestClientNodeVerifiesTokens(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
 			gossiping(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})
 		c.createAppToken(c.Node(c.Leader("default")), `key_prefix "" { policy = "read" }`)
 		web := c.clientOn(c.net.base, "web", "a", func(cfg *node.Config) { cfg.Limits.Read.PerClient = 1 })
@@ -133,11 +132,11 @@ func TestDownPolicy(t *testing.T) {
 		const register, service = "PUT /v1/agent/service/register?token=root", `{"Name": "web"}`
 		c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
 			gossiping(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})
 		c.awaitResponse(c.Node("a"), "/v1/acl/token/self?token=root", "Initial Management")
-		extends := c.clientOn(c.net.base, "extends", "a", withACLBlock(httpapi.ACLConfig{}))
-		denies := c.clientOn(c.net.base, "denies", "a", withACLBlock(httpapi.ACLConfig{DenyWhenDown: true, RecoveryToken: "recovery"}))
+		extends := c.clientOn(c.net.base, "extends", "a", withACLBlock(node.ACLConfig{}))
+		denies := c.clientOn(c.net.base, "denies", "a", withACLBlock(node.ACLConfig{DenyWhenDown: true, RecoveryToken: "recovery"}))
 		c.expectResponse(extends, register, service, http.StatusOK, "")
 		c.expectResponse(denies, register, service, http.StatusOK, "")
 		c.Stop("a")
@@ -157,12 +156,12 @@ func TestDNSToken(t *testing.T) {
 	addresses := []string{fmt.Sprint("127.0.0.1:", ports[0]), fmt.Sprint("127.0.0.1:", ports[1])}
 	c := New(t, Options{Servers: 1, Configure: func(cfg *node.Config) {
 		gossiping(cfg)
-		withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root", DNSToken: appToken})(cfg)
+		withACLBlock(node.ACLConfig{InitialManagementToken: "root", DNSToken: appToken})(cfg)
 		cfg.DNSAddress = addresses[0]
 	}})
 	server := c.Node(c.Leader("default"))
 	c.createAppToken(server, `service "public" { policy = "read" } node_prefix "" { policy = "read" }`)
-	c.clientOn(c.net.base, "web", "a", withACLBlock(httpapi.ACLConfig{DNSToken: appToken}), func(cfg *node.Config) { cfg.DNSAddress = addresses[1] })
+	c.clientOn(c.net.base, "web", "a", withACLBlock(node.ACLConfig{DNSToken: appToken}), func(cfg *node.Config) { cfg.DNSAddress = addresses[1] })
 	want := map[string]int{"public": dns.RcodeSuccess, "private": dns.RcodeNameError}
 	for name := range want {
 		c.expectResponse(server, "PUT /v1/catalog/register?token=root", `{"Node": "n", "Address": "192.0.2.1", "Service": {"Service": "`+name+`"}}`, http.StatusOK, "")

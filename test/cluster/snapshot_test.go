@@ -10,7 +10,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
@@ -27,7 +26,7 @@ func TestPowerCutBehindSnapshot(t *testing.T) {
 		caughtUp := func(want string) {
 			t.Helper()
 			Eventually(t, "the follower to catch up", func() error {
-				if got := c.Get(behind, "k", httpapi.Stale); got != want {
+				if got := c.Get(behind, "k", node.Stale); got != want {
 					return fmt.Errorf("k is %q", got)
 				}
 				return nil

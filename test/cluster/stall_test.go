@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
@@ -46,7 +45,7 @@ func (c *Cluster) awaitKeysOnAllNodes(n int) {
 	for _, name := range c.names {
 		Eventually(c.tb, "every acknowledged key on node "+name, func() error {
 			for i := range n {
-				if got := c.Get(name, fmt.Sprint("k", i), httpapi.Stale); got != fmt.Sprint("v", i) {
+				if got := c.Get(name, fmt.Sprint("k", i), node.Stale); got != fmt.Sprint("v", i) {
 					return fmt.Errorf("k%d is %q", i, got)
 				}
 			}

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -28,7 +28,7 @@ func TestBlockingQueryFailsWhileDisksHang(t *testing.T) {
 		var watch sync.WaitGroup
 		watch.Go(func() {
 			status, text := c.request(n, http.MethodGet, fmt.Sprint("/v1/kv/k?wait=20s&index=", index), "")
-			if status != http.StatusInternalServerError || !strings.HasPrefix(text, httpapi.ErrNoLeader.Error()) {
+			if status != http.StatusInternalServerError || !strings.HasPrefix(text, node.ErrNoLeader.Error()) {
 				t.Errorf("the blocking query returned %d %s", status, text)
 			}
 		})

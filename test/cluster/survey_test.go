@@ -6,7 +6,6 @@ package cluster
 import (
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
@@ -17,7 +16,7 @@ func TestClusterStatus(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Configure: func(cfg *node.Config) {
 			gossiping(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})
 		c.Leader("default")
 		client := c.clientOn(c.net.base, "web", "a")

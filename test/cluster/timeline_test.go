@@ -19,7 +19,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
@@ -189,7 +188,7 @@ func TestTimelineNamesTheCause(t *testing.T) {
 			t.Parallel()
 			virtual.Test(t, func(t *testing.T) {
 				c := New(t, Options{Side: true, Configure: func(cfg *node.Config) {
-					withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+					withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 					if i.configure != nil {
 						i.configure(cfg)
 					}
@@ -281,7 +280,7 @@ func TestTimelinePermissions(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Configure: func(cfg *node.Config) {
 			gossiping(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})
 		web := c.client("web", "c")
 		c.createAppToken(c.Node("c"), `key_prefix "team/" { policy = "read" }
@@ -376,7 +375,7 @@ func TestDamagedTimeline(t *testing.T) {
 func TestSecretCannotNameASetting(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Servers: 1, Configure: withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})})
+		c := New(t, Options{Servers: 1, Configure: withACLBlock(node.ACLConfig{InitialManagementToken: "root"})})
 		a := c.Node("a")
 		accessor := c.createAppToken(a, `operator = "read"`)
 		const put, change = "PUT /v1/operator/settings?token=root", `{"settings": {"rate.token.%s": %s}}`

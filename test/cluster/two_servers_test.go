@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -53,7 +53,7 @@ func TestOneOfTwoServersIsDamaged(t *testing.T) {
 					}
 					return nil
 				})
-				if got := c.Get("b", "k", httpapi.Consistent); got != "v" {
+				if got := c.Get("b", "k", node.Consistent); got != "v" {
 					t.Errorf("k is %q", got)
 				}
 			})

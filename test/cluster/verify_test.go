@@ -17,7 +17,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -101,7 +100,7 @@ func TestVerification(t *testing.T) {
 				for _, name := range c.Names() {
 					awaitVerified(t, c, name, lastIndex(c, leader))
 				}
-				if got := c.Get(leader, "next", httpapi.Consistent); got != "one" {
+				if got := c.Get(leader, "next", node.Consistent); got != "one" {
 					t.Errorf("after the restart: %q", got)
 				}
 			})

@@ -18,7 +18,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/miekg/dns"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
@@ -102,10 +101,10 @@ func TestViews(t *testing.T) {
 		issue := ownCA(t)
 		c := New(t, Options{ID: clusterID, Configure: func(cfg *node.Config) {
 			secured(issue)(cfg)
-			withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 		}})
 		accessor := c.createAppToken(c.Node(c.Leader("default")), `service "shop" { policy = "read" } node "x" { policy = "read" } node "y" { policy = "read" }`)
-		web := c.clientOn(&view{net: c.net, node: "web"}, "web", "a", withACLBlock(httpapi.ACLConfig{DNSToken: appToken}), func(cfg *node.Config) {
+		web := c.clientOn(&view{net: c.net, node: "web"}, "web", "a", withACLBlock(node.ACLConfig{DNSToken: appToken}), func(cfg *node.Config) {
 			cfg.Security, cfg.HTTPSAddress = issue(clientNodeRole, "web"), "127.0.0.1:0"
 			cfg.DNSAddress, cfg.ListenDNS = names, c.net.base.Listen
 		})
@@ -173,7 +172,7 @@ func TestViews(t *testing.T) {
 		for _, name := range c.Names() {
 			c.Kill(name)
 		}
-		if r := <-watch; r.status != http.StatusInternalServerError || r.body != httpapi.ErrNoLeader.Error() {
+		if r := <-watch; r.status != http.StatusInternalServerError || r.body != node.ErrNoLeader.Error() {
 			t.Errorf("a watch without servers: %+v", r)
 		}
 		time.Sleep(time.Minute)

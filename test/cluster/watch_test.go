@@ -12,7 +12,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -56,9 +55,9 @@ func watchedNodes(t *testing.T) []watchcheck.Node {
 	issue := ownCA(t)
 	c := New(t, Options{ID: clusterID, Configure: func(cfg *node.Config) {
 		secured(issue)(cfg)
-		withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})(cfg)
+		withACLBlock(node.ACLConfig{InitialManagementToken: "root"})(cfg)
 	}})
-	web := c.clientOn(&view{net: c.net, node: "web"}, "web", "a", withACLBlock(httpapi.ACLConfig{}), func(cfg *node.Config) {
+	web := c.clientOn(&view{net: c.net, node: "web"}, "web", "a", withACLBlock(node.ACLConfig{}), func(cfg *node.Config) {
 		cfg.Security = issue(clientNodeRole, "web")
 		cfg.HTTPSAddress = "127.0.0.1:0"
 	})
@@ -157,7 +156,7 @@ func indexAfterCAS(t *testing.T, client *api.Client, key string, index uint64) u
 func TestForwardedListsUseCurrentRules(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Configure: withACLBlock(httpapi.ACLConfig{InitialManagementToken: "root"})})
+		c := New(t, Options{Configure: withACLBlock(node.ACLConfig{InitialManagementToken: "root"})})
 		leader := c.Node(c.Leader("default"))
 		name := c.Follower("default")
 		follower := c.Node(name)

@@ -12,7 +12,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -26,7 +25,7 @@ func TestWriteOnAnyNodeReadOnAny(t *testing.T) {
 		for _, via := range c.Names() {
 			c.Put(via, "k/"+via, "v"+via)
 			for _, at := range c.Names() {
-				for _, how := range []httpapi.Consistency{httpapi.Default, httpapi.Consistent} {
+				for _, how := range []node.Consistency{node.Default, node.Consistent} {
 					if got := c.Get(at, "k/"+via, how); got != "v"+via {
 						t.Errorf("written through %s, read from %s with consistency %d: %q", via, at, how, got)
 					}
@@ -35,7 +34,7 @@ func TestWriteOnAnyNodeReadOnAny(t *testing.T) {
 		}
 		for _, at := range c.Names() { // followers learn of the last write a little later
 			Eventually(t, "a stale read of the last write", func() error {
-				if got := c.Get(at, "k/c", httpapi.Stale); got != "vc" {
+				if got := c.Get(at, "k/c", node.Stale); got != "vc" {
 					return fmt.Errorf("node %s has %q", at, got)
 				}
 				return nil
@@ -56,7 +55,7 @@ func TestLargeValue(t *testing.T) {
 		}
 		wg.Wait()
 		for _, at := range c.Names() {
-			if got := c.Get(at, "big3", httpapi.Default); got != big {
+			if got := c.Get(at, "big3", node.Default); got != big {
 				t.Errorf("node %s: %d bytes came back", at, len(got))
 			}
 		}
@@ -102,7 +101,7 @@ func TestWritesAcrossElection(t *testing.T) {
 				total := 0
 				for i, want := range counts {
 					total += want
-					if got := c.Get(leader, fmt.Sprint("counter", i), httpapi.Consistent); got != fmt.Sprint(want) {
+					if got := c.Get(leader, fmt.Sprint("counter", i), node.Consistent); got != fmt.Sprint(want) {
 						t.Errorf("counter%d is %s, %d increments were acknowledged", i, got, want)
 					}
 				}
@@ -151,17 +150,17 @@ func TestNoLeader(t *testing.T) {
 		})
 		begun := time.Now()
 		_, err := n.Apply(t.Context(), "default", kv.Command{Op: kv.OpPut, Key: "k", Value: []byte("w")})
-		if !errors.Is(err, httpapi.ErrNoLeader) {
+		if !errors.Is(err, node.ErrNoLeader) {
 			t.Errorf("a write: %v", err)
 		}
-		_, _, err = n.Read(t.Context(), "default", kv.Query{Kind: kv.QueryGet, Key: "k"}, httpapi.Default)
-		if !errors.Is(err, httpapi.ErrNoLeader) {
+		_, _, err = n.Read(t.Context(), "default", kv.Query{Kind: kv.QueryGet, Key: "k"}, node.Default)
+		if !errors.Is(err, node.ErrNoLeader) {
 			t.Errorf("a read: %v", err)
 		}
 		if took := time.Since(begun); took != 600*time.Millisecond {
 			t.Errorf("both took %v, the window is 300ms each", took)
 		}
-		if got := c.Get(leader, "k", httpapi.Stale); got != "v" {
+		if got := c.Get(leader, "k", node.Stale); got != "v" {
 			t.Errorf("a stale read: %q", got)
 		}
 		ctx, cancel := context.WithCancel(t.Context())

@@ -18,7 +18,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/cgroup"
 )
 
@@ -61,7 +61,7 @@ func main() {
 	flag.Func("baseline-setting", "a cluster setting of the baseline, as `NAME=VALUE`; may be repeated", o.baselineSettings.add)
 	flag.IntVar(&o.pairs, "pairs", 10, "pairs of runs with -baseline")
 	flag.Parse()
-	rounds, err := plan(targetsOf(httpapi.Routes(), listeners()), o.selection)
+	rounds, err := plan(targetsOf(node.Routes(), listeners()), o.selection)
 	if err == nil && (flag.NArg() > 0 || o.connections < 1 || o.rate < 1 || o.cpus < 0 || o.duration < 0) {
 		err = fmt.Errorf("-connections, -rate, -cpus and -duration must be positive, and %d arguments are not flags: see -help", flag.NArg())
 	}

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
 
 // A target is one method of a route, or a listener.
@@ -44,7 +44,7 @@ func (t target) kind() string {
 }
 
 // targetsOf returns everything that a client can send to, including the console, which is not in the route table.
-func targetsOf(routes []httpapi.Route, listeners []listener) []target {
+func targetsOf(routes []node.Route, listeners []listener) []target {
 	var all []target
 	for _, r := range routes {
 		for _, method := range r.Methods {

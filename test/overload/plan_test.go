@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/ports"
 )
 
@@ -29,7 +29,7 @@ func mustPlan(t *testing.T, all []target, s selection) []round {
 
 // Every route and listener is in every round of its kind, including ones that this package has never heard of.
 func TestNewTargetsAreCovered(t *testing.T) {
-	routes := append(httpapi.Routes(), httpapi.Route{Path: "/v1/new/", Methods: []string{"GET", "PATCH"}})
+	routes := append(node.Routes(), node.Route{Path: "/v1/new/", Methods: []string{"GET", "PATCH"}})
 	sockets := append(listeners(), listener{ports.Listener{Name: "new", Key: "ports.new", Network: "tcp", Protocol: "unknown"}, 9000})
 	want := map[string]int{"GET:/ui": 22}
 	for _, r := range routes {
@@ -63,7 +63,7 @@ func TestNewTargetsAreCovered(t *testing.T) {
 
 func TestRequestsReachTheirRoute(t *testing.T) {
 	known := examplesFor("127.0.0.1", "127.0.0.1:1")
-	all := targetsOf(append(httpapi.Routes(), httpapi.Route{Path: "/v1/new/", Methods: []string{"PATCH"}}), nil)
+	all := targetsOf(append(node.Routes(), node.Route{Path: "/v1/new/", Methods: []string{"PATCH"}}), nil)
 	for name := range known {
 		if !slices.Contains(namesOf(all), name) {
 			t.Errorf("%s has examples, but is not a route", name)
@@ -94,7 +94,7 @@ func TestRequestsReachTheirRoute(t *testing.T) {
 }
 
 func TestFlagsRepeatOneRound(t *testing.T) {
-	all := targetsOf(httpapi.Routes()[:6], listeners())
+	all := targetsOf(node.Routes()[:6], listeners())
 	for _, size := range []int{0, 4} {
 		for _, r := range mustPlan(t, all, selection{groupSize: size}) {
 			var s selection
@@ -118,7 +118,7 @@ func TestFlagsRepeatOneRound(t *testing.T) {
 }
 
 func TestLoadMovesToHeavyTargets(t *testing.T) {
-	f := &flood{round: round{targets: targetsOf(httpapi.Routes(), nil)}}
+	f := &flood{round: round{targets: targetsOf(node.Routes(), nil)}}
 	f.tally = newTally(namesOf(f.targets))
 	f.prepare()
 	f.markHeavy(3)

@@ -12,7 +12,6 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
@@ -127,7 +126,7 @@ func TestPartitionsAreRestored(t *testing.T) {
 		}
 		// A consistent snapshot waits until the server has every write.
 		wantAt := func(server, value string) {
-			archive, _, err := c.Node(server).Archive(t.Context(), "", httpapi.Consistent)
+			archive, _, err := c.Node(server).Archive(t.Context(), "", node.Consistent)
 			must(t, err)
 			defer archive.Close()
 			var saved strings.Builder
@@ -157,7 +156,7 @@ func TestPartitionsAreRestored(t *testing.T) {
 		if p := found.Partitions[0]; !found.Complete || !p.Quarantined || p.Unconfirmed.Len() != p.Entry {
 			t.Errorf("got %+v", p)
 		}
-		must(t, c.Node("b").Restore(t.Context(), archiveOf(t, found), httpapi.RestoreOptions{}))
+		must(t, c.Node("b").Restore(t.Context(), archiveOf(t, found), node.RestoreOptions{}))
 		wantAt("c", "old")
 
 		must(t, store.Rewrite(stores[1].Path, store.Identity{ClusterID: "another"}))

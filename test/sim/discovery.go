@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
@@ -43,7 +42,7 @@ func (s *machine) configureDiscoveryLocked(cfg *node.Config) {
 	cfg.Definitions.Services = []json.RawMessage{json.RawMessage(`{"name": "` + appService + `", "port": 80}`)}
 	cfg.NoACLs = !w.config.ACLs
 	if w.config.ACLs {
-		cfg.Restrictions.ACL = httpapi.ACLConfig{
+		cfg.Restrictions.ACL = node.ACLConfig{
 			Enabled: true, Deny: true, InitialManagementToken: managementToken, RecoveryToken: recoveryToken,
 			RegistrationToken: managementToken, DNSToken: managementToken,
 		}

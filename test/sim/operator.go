@@ -9,7 +9,6 @@ import (
 	"errors"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -72,7 +71,7 @@ func (w *world) List(ctx context.Context, name, partition, prefix string) (map[s
 	if err := n.Ready(); err != nil { // it would forward the read
 		return nil, err
 	}
-	answer, _, err := n.Read(ctx, partition, kv.Query{Kind: kv.QueryList, Key: prefix}, httpapi.Stale)
+	answer, _, err := n.Read(ctx, partition, kv.Query{Kind: kv.QueryList, Key: prefix}, node.Stale)
 	values := map[string]string{}
 	for _, e := range answer.Entries {
 		values[e.Key] = string(e.Value)

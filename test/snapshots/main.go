@@ -27,7 +27,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
@@ -330,7 +329,7 @@ func makeArchive(ctx context.Context, o *options, dir, file string) error {
 	if err != nil {
 		return err
 	}
-	a, _, err := n.Archive(ctx, "", httpapi.Default)
+	a, _, err := n.Archive(ctx, "", node.Default)
 	if err == nil {
 		_, err = a.WriteTo(f)
 	}

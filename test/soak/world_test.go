@@ -19,7 +19,6 @@ import (
 
 	"github.com/hashicorp/consul/sdk/freeport"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
@@ -114,7 +113,7 @@ func (w *world) secure(cfg *node.Config, server bool) {
 	cfg.Security, err = pki.Open(dir.Node(), id, pki.Options{})
 	must(w.t, err)
 	cfg.HTTPSAddress = "127.0.0.1:0"
-	cfg.Restrictions.ACL = httpapi.ACLConfig{Enabled: true, Deny: true, DNSToken: rootToken}
+	cfg.Restrictions.ACL = node.ACLConfig{Enabled: true, Deny: true, DNSToken: rootToken}
 }
 
 // startClient returns a client node once it is in the catalog. dir and dns may be empty.

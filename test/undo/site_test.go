@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/data"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/operator"
@@ -34,7 +33,7 @@ type site struct {
 // newSite starts servers whose clocks are off by the given times.
 func newSite(t *testing.T, o cluster.Options, clocks map[string]time.Duration) *site {
 	o.Configure = func(cfg *node.Config) {
-		cfg.Restrictions.ACL = httpapi.ACLConfig{Enabled: true, Deny: true, InitialManagementToken: rootToken}
+		cfg.Restrictions.ACL = node.ACLConfig{Enabled: true, Deny: true, InitialManagementToken: rootToken}
 		offset := clocks[cfg.Node]
 		cfg.TimeOfDay = func() time.Time { return time.Now().Add(offset) }
 	}

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 )
 
 // eventRoute has an index that identifies the newest event, and does not grow. Each node has its own list.
@@ -72,7 +72,7 @@ var exempt = []string{
 func (c *checker) checkCoverage(ctx context.Context) error {
 	const wait = time.Minute
 	var missing []error
-	for _, route := range httpapi.Routes() {
+	for _, route := range node.Routes() {
 		path := route.Path
 		if !slices.Contains(route.Methods, http.MethodGet) || watched[path] != nil || slices.Contains(exempt, path) {
 			continue
@@ -91,7 +91,7 @@ func (c *checker) checkCoverage(ctx context.Context) error {
 
 // startWatchers creates the watchers, and reads their first responses.
 func (c *checker) startWatchers(ctx context.Context) error {
-	for _, route := range httpapi.Routes() {
+	for _, route := range node.Routes() {
 		for _, rest := range watched[route.Path] {
 			c.addWatchers(route.Path, rest)
 		}

@@ -6,7 +6,7 @@
 // A token is looked up by the SHA-256 of its secret; the secret itself is stored only on request (see secret.go). A token
 // has policies, directly or through roles. Parse reads their rules, Merge combines them into a Set, and an Identity performs
 // permission checks against it. An Authority caches an identity until its token, roles or policies change. Package
-// engine/httpapi extracts tokens from requests and defines the permissions that each route requires.
+// Package authz extracts tokens from requests and defines the permissions that each route requires.
 package acl
 
 import (

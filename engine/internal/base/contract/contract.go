@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package contract declares the types, errors and limits that the engine's layers share. It depends on neither
-// raft nor HTTP. Packages httpapi and node re-export what is part of their public API.
+// raft nor HTTP. Package node has aliases for the packages outside the engine.
 package contract
 
 import (

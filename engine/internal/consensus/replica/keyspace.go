@@ -18,7 +18,7 @@ import (
 // keyReads has the requests for the index of the leader's keys, for the modes Default and Consistent.
 type keyReads struct{ leader, consistent memo.Rounds[uint64] }
 
-// Keyspace returns this server's keys in a consistency mode. See httpapi.KeyReader.
+// Keyspace returns this server's keys in a consistency mode. See authz.KeyReader.
 func (r *Replica) Keyspace(ctx context.Context, prefix string, c contract.Consistency, maxLag time.Duration) (kv.Keyspace, contract.Meta, error) {
 	if err := r.serving(ctx, c); err != nil {
 		return kv.Keyspace{}, contract.Meta{}, err

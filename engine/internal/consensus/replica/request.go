@@ -314,7 +314,7 @@ func errWindow(kind forward.Kind, maybeApplied bool) error {
 	return contract.ErrNoLeader
 }
 
-// List runs a list query and calls page for each page. See httpapi.Lister.
+// List runs a list query and calls page for each page. See authz.Backend.
 func (r *Replica) List(ctx context.Context, q kv.Query, consistency contract.Consistency, page func(kv.Answer, contract.Meta) error) error {
 	if err := r.serving(ctx, consistency); err != nil {
 		return err

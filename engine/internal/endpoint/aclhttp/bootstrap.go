@@ -28,7 +28,7 @@ func (e *Endpoints) Bootstrap(w http.ResponseWriter, r *http.Request, p *request
 	if on, _ := e.guard.Access.On(); !on { // first, because the settings that enable ACLs may also restrict the bootstrap
 		return authz.ErrACLsOff
 	}
-	if e.node.Has(request.Setup) && !e.guard.Setup.IsOwner(request.SecretOf(r)) {
+	if !e.guard.Setup.IsOwner(request.SecretOf(r)) {
 		s, err := e.guard.Setup.Setup(r.Context())
 		if err != nil {
 			return err

@@ -25,12 +25,17 @@ import (
 // Backend is the part of a node that the endpoints use.
 type Backend interface {
 	blocking.MemberLister
-	Hoster
-	Leaver
 	Stores() api.NodeStores
+
+	// Host returns the response of /v1/agent/host. It does not access any disk.
+	Host() Host
+
+	// Leave gives up every role that the cluster can spare and notifies the other nodes. The error describes what the
+	// node had to keep.
+	Leave(ctx context.Context) error
 }
 
-// Config configures the endpoints. httpapi.Config describes the fields of the same names.
+// Config configures the endpoints. wiring.Config describes the fields of the same names.
 type Config struct {
 	Backend             Backend
 	Joiner              Joiner // nil on a server

@@ -122,7 +122,7 @@ func (e *Endpoints) loneMember(s *api.NodeStores) agentMember {
 
 // knownServers returns the servers that are known to this node.
 func (e *Endpoints) knownServers(r *http.Request, p *request.Params) ([]contract.Member, error) {
-	if e.node.Relays && !e.node.Has(request.Members) {
+	if e.node.Relays {
 		return nil, nil // a client node learns them from gossip
 	}
 	all, _, err := e.cfg.Backend.Members(r.Context(), p.Partition, contract.Stale)
@@ -141,13 +141,6 @@ type Joiner interface {
 type Mover interface {
 	// MoveToCluster abandons the node's cluster for that of the server at host:port.
 	MoveToCluster(ctx context.Context, address string) error
-}
-
-// Leaver is a Backend that can leave its cluster and rejoin it later.
-type Leaver interface {
-	// Leave gives up every role that the cluster can spare and notifies the other nodes. The error describes what the
-	// node had to keep.
-	Leave(ctx context.Context) error
 }
 
 // defaultServerPort is used for an address without a port.
@@ -243,8 +236,8 @@ const leaveTime = 15 * time.Second
 // Leave makes the node leave the cluster and exit. The response body describes what the node had to keep; Consul's
 // is always empty.
 func (e *Endpoints) Leave(w http.ResponseWriter, r *http.Request, _ *request.Params) error {
-	if !e.node.Has(request.Leave) || e.cfg.Stop == nil {
-		return request.Leave.Err()
+	if e.cfg.Stop == nil {
+		return request.Error(http.StatusNotImplemented, "this node does not support leave requests: stop its process")
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(r.Context()), leaveTime) // continue even if the client disconnects
 	defer cancel()

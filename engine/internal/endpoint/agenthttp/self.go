@@ -205,12 +205,6 @@ func (e *Endpoints) debugConfig(s *api.NodeStores) debugConfig {
 	return c
 }
 
-// Hoster is a Backend that can describe its machine.
-type Hoster interface {
-	// Host returns the response of /v1/agent/host. It does not access any disk.
-	Host() Host
-}
-
 // Host describes a machine, with Consul's fields.
 type Host struct {
 	Memory struct {
@@ -251,8 +245,5 @@ type CPU struct {
 }
 
 func (e *Endpoints) Host(w http.ResponseWriter, _ *http.Request, p *request.Params) error {
-	if err := e.node.Require(request.HostInfo); err != nil {
-		return err
-	}
 	return request.WriteJSON(w, e.cfg.Backend.Host(), p.Pretty)
 }

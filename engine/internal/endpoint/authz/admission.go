@@ -60,7 +60,7 @@ func (g *Guard) Produce(ctx context.Context, size int, produce func() error) err
 	return err
 }
 
-// TokenVerifier is an Access that can recognize a token without waiting for a leader.
+// TokenVerifier is the part of an Access that recognizes a token without waiting for a leader.
 type TokenVerifier interface {
 	// Exists reports whether a secret is known to be that of a token. It grants no permission.
 	Exists(ctx context.Context, secret string) bool

@@ -20,19 +20,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Cataloger is a Backend that has a catalog of nodes, services and checks.
-type Cataloger interface {
-	// Catalog returns a partition's catalog, including every write that was acknowledged before the call. With Stale it
-	// returns this node's current state.
-	Catalog(ctx context.Context, partition string, c contract.Consistency) (kv.Catalog, contract.Meta, error)
-}
-
 // Catalog returns the caller's view of the catalog. The identity is resolved again after the read, during which a lagging
 // server may have applied a revocation and later changes.
 func (g *Guard) Catalog(ctx context.Context, partition string, c contract.Consistency) (acl.ReadableCatalog, contract.Meta, error) {
-	if err := g.node.Require(request.Catalog); err != nil {
-		return acl.ReadableCatalog{}, contract.Meta{}, err
-	}
 	id, err := g.SettledIdentity(ctx, c)
 	if err != nil {
 		return acl.ReadableCatalog{}, contract.Meta{}, err
@@ -49,9 +39,6 @@ func (g *Guard) Catalog(ctx context.Context, partition string, c contract.Consis
 // SessionNode reports whether the node of a new session is registered, and returns its checks. As in Consul, that needs no
 // permission on the node, so the checks must not be sent to the client.
 func (g *Guard) SessionNode(ctx context.Context, partition, node string) (registered bool, checks []api.HealthCheck, err error) {
-	if !g.node.Has(request.Catalog) {
-		return false, nil, nil
-	}
 	all, err := g.newest(ctx, partition)
 	if err != nil {
 		return false, nil, err
@@ -218,11 +205,6 @@ func (g *Guard) RequireLevel7(ctx context.Context, partition string) error {
 		return err
 	}
 	return contract.RequireLevel(state.Level(), kv.Level7)
-}
-
-// NodeAuthorizer is an Access that checks the tokens that client nodes send with their own writes.
-type NodeAuthorizer interface {
-	AuthorizeNode(ctx context.Context, node, secret string, catalog kv.Catalog, ops []kv.TxnOp) error
 }
 
 // mayWriteAsNode checks the token of a client node's own transaction. It passes for any other sender.

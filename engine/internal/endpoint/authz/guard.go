@@ -18,6 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/revocation"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/timeline"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
@@ -26,22 +28,40 @@ import (
 
 // Backend is the part of a node that holds its clients' data.
 type Backend interface {
-	Cataloger
-	Chronicler
 	KeyReader
-	Lister
-	Migrator
 	Replica
-	Sessioner
 	SetupGate
+
+	// Apply replicates one command and returns once the command is durable on a quorum and applied on the leader. The
+	// backend assigns the command's ID and retries it across elections within its retry window.
 	Apply(ctx context.Context, partition string, cmd kv.Command) (kv.Result, error)
+	// Read executes a query with the given consistency mode.
 	Read(ctx context.Context, partition string, q kv.Query, c contract.Consistency) (kv.Answer, contract.Meta, error)
+
+	// List executes a kv.QueryList or kv.QueryKeys query. It calls piece for each part of the result in order, at least
+	// once, and returns after the last call. All parts come from one state and carry the Index and Found of the whole
+	// result. An error from piece stops the list and is returned unchanged. Any other error after the first part is
+	// ErrCutOff.
+	List(ctx context.Context, partition string, q kv.Query, c contract.Consistency, piece func(kv.Answer, contract.Meta) error) error
+
+	// Catalog returns a partition's catalog, including every write that was acknowledged before the call. With Stale it
+	// returns this node's current state.
+	Catalog(ctx context.Context, partition string, c contract.Consistency) (kv.Catalog, contract.Meta, error)
+
+	// RenewSession resets a session's TTL. It returns ErrNoSession if the session does not exist.
+	RenewSession(ctx context.Context, partition, id string) (kv.Session, error)
+
+	// Migration returns nil on a client node, and on a server that has no cluster yet.
+	Migration() *importer.Migration
+
+	// Timeline returns nil on a client node, and on a server that has no cluster yet.
+	Timeline() *timeline.Timeline
 }
 
 // Config configures a Guard. Backend and Access are required.
 type Config struct {
 	Backend      Backend
-	Access       NodeAccess
+	Access       Access
 	Restrictions Restrictions
 	Services     *localstate.Agent
 	Admission    *admission.Controller
@@ -52,7 +72,7 @@ type Config struct {
 // A Guard enforces ACLs between the handlers and the data. It rejects unauthorized writes and filters unreadable entries
 // from lists. Handlers can reach the data only through the Guard, so they cannot forget a check.
 type Guard struct {
-	Access       NodeAccess
+	Access       Access
 	Restrictions Restrictions
 	Setup        SetupGate
 
@@ -84,22 +104,6 @@ func New(node *request.Node, cfg Config) *Guard {
 	}
 }
 
-// Lister is a Backend that returns lists in pieces, so that a long list is never held in memory. Other backends return
-// whole lists from Read.
-type Lister interface {
-	// List executes a kv.QueryList or kv.QueryKeys query. It calls piece for each part of the result in order, at least
-	// once, and returns after the last call. All parts come from one state and carry the Index and Found of the whole
-	// result. An error from piece stops the list and is returned unchanged. Any other error after the first part is
-	// ErrCutOff.
-	List(ctx context.Context, partition string, q kv.Query, c contract.Consistency, piece func(kv.Answer, contract.Meta) error) error
-}
-
-// Sessioner is a Backend that expires sessions that are not renewed.
-type Sessioner interface {
-	// RenewSession resets a session's TTL. It returns ErrNoSession if the session does not exist.
-	RenewSession(ctx context.Context, partition, id string) (kv.Session, error)
-}
-
 // Replica is a Backend whose state can be outdated.
 type Replica interface {
 	// AfterLeaderLoss calls f once the partition has had no leader for longer than an election takes, like context.AfterFunc.
@@ -118,7 +122,7 @@ func (g *Guard) readable(ctx context.Context) error {
 // started may learn of while it waits.
 func (g *Guard) reader(ctx context.Context, c contract.Consistency) (*acl.Identity, error) {
 	id, err := g.SettledIdentity(ctx, c)
-	if err == nil && g.node.Has(request.Migrations) {
+	if err == nil && g.backend.Migration() != nil {
 		err = g.backend.Migration().Confirmed(ctx)
 	}
 	return id, err
@@ -230,11 +234,8 @@ func (g *Guard) maySession(ctx context.Context, id *acl.Identity, partition, ses
 	return true, id.Check(acl.Session, s.Node, acl.Write)
 }
 
-// RenewSession authorizes a renewal and passes it to Sessioner.RenewSession.
+// RenewSession authorizes a renewal and passes it to Backend.RenewSession.
 func (g *Guard) RenewSession(ctx context.Context, partition, session string) (kv.Session, error) {
-	if err := g.node.Require(request.Sessions); err != nil {
-		return kv.Session{}, err
-	}
 	id, err := g.SettledIdentity(ctx, contract.Default)
 	if err == nil && id != nil {
 		_, err = g.maySession(ctx, id, partition, session, contract.Default)

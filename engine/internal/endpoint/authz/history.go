@@ -11,7 +11,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -82,7 +81,7 @@ func (g *Guard) history(
 		}
 		return permit(id)
 	}
-	if err := cmp.Or(g.node.Require(request.Keyspace), authorize()); err != nil {
+	if err := authorize(); err != nil {
 		return kv.History{}, contract.Meta{}, err
 	}
 	all, m, err := g.backend.Keyspace(ctx, partition, keys.Key, c, maxHistoryLag)

@@ -14,11 +14,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // Access resolves tokens to identities. A request's token is resolved once for the route, and again whenever the request
 // reads or writes data, so a blocking query fails if its token is deleted during the wait.
 type Access interface {
+	TokenVerifier
+
 	// On reports whether ACLs are enabled, and whether the default policy is allow.
 	On() (on, allows bool)
 	// Settled returns once the node knows the ACL settings that were committed before it started. Until then, On
@@ -32,15 +35,14 @@ type Access interface {
 	// Again returns the reset index that an operator wrote to this node's directory to allow another ACL bootstrap, or
 	// 0. forget removes the file.
 	Again() (number uint64, forget func())
-}
-
-// NodeAccess is everything that a Guard needs to know about tokens. Access is released, so new methods are added here.
-type NodeAccess interface {
-	Access
-	CachingAccess
-	NodeAuthorizer
-	StartingAccess
-	TokenVerifier
+	// Provisional reports whether On returns the strictest possible settings instead of the actual ones.
+	Provisional() bool
+	// Uninformed reports whether ACLs could be enabled although the node has no record of it.
+	Uninformed() bool
+	// Expire makes the next use of a token consult the servers.
+	Expire(secret string)
+	// AuthorizeNode checks the token that a client node sends with its own writes.
+	AuthorizeNode(ctx context.Context, node, secret string, catalog kv.Catalog, ops []kv.TxnOp) error
 }
 
 // caller describes the sender of a request.
@@ -57,14 +59,6 @@ type callerKey struct{}
 // WithIdentity returns a context whose caller has the identity id.
 func WithIdentity(ctx context.Context, id *acl.Identity) context.Context {
 	return context.WithValue(ctx, callerKey{}, &caller{is: id})
-}
-
-// StartingAccess is an Access that does not know the cluster's ACL settings from the start.
-type StartingAccess interface {
-	// Provisional reports whether On returns the strictest possible settings instead of the actual ones.
-	Provisional() bool
-	// Uninformed reports whether ACLs could be enabled although the node has no record of it.
-	Uninformed() bool
 }
 
 // Identify attaches the caller to the request's context. It records a token even while ACLs are disabled, because they

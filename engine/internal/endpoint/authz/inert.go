@@ -67,7 +67,7 @@ func (g *Guard) evaluate(ctx context.Context, partition string, cmd kv.Command) 
 
 // withoutLog returns the result of an authorized command, if it can confirm that the command changes nothing.
 func (g *Guard) withoutLog(ctx context.Context, partition string, cmd *kv.Command) (res kv.Result, done bool, err error) {
-	if (cmd.Op != kv.OpCatalog && cmd.Op != kv.OpObjects) || !g.node.Has(request.Catalog) || g.needsLog(ctx) {
+	if (cmd.Op != kv.OpCatalog && cmd.Op != kv.OpObjects) || g.needsLog(ctx) {
 		return res, false, nil
 	}
 	ops, err := kv.TxnOps(cmd.Value)

@@ -7,7 +7,6 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/hex"
-	"errors"
 	"iter"
 	"sort"
 	"time"
@@ -16,13 +15,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/keylist"
 )
 
-// KeyReader is a Backend that can serve lists from its own copy of the keys. Other backends neither share lists between
-// requests, nor return pages or changes.
+// KeyReader is the part of a Backend that serves lists from the node's own copy of the keys.
 type KeyReader interface {
 	// Keyspace returns a state whose keys under the prefix satisfy the consistency mode. It returns ErrNotReady if the node
 	// does not catch up with the leader within maxLag.
@@ -31,14 +28,8 @@ type KeyReader interface {
 	Lineage(partition string) string
 }
 
-// ErrNoKeyspace means that the node lacks request.Keyspace.
-var ErrNoKeyspace = errors.New("this node has no copy of the keys")
-
 // Keys authorizes a list, and returns what the caller sees under the prefix. See KeyReader.Keyspace.
 func (g *Guard) Keys(ctx context.Context, partition, prefix string, c contract.Consistency, maxLag time.Duration) (*ReadableKeys, contract.Meta, error) {
-	if !g.node.Has(request.Keyspace) {
-		return nil, contract.Meta{}, ErrNoKeyspace
-	}
 	id, err := g.reader(ctx, c)
 	if err == nil {
 		err = id.CheckList(prefix) // a denied request must not wait for the leader

@@ -9,7 +9,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/keylist"
 )
@@ -22,7 +21,7 @@ var errRulesChanged = errors.New("the token's rules have changed")
 
 type pieceFunc = func(kv.Answer, contract.Meta) error
 
-// List authorizes a list, passes it to Lister.List and filters each piece.
+// List authorizes a list, passes it to Backend.List and filters each piece.
 func (g *Guard) List(ctx context.Context, partition string, q kv.Query, c contract.Consistency, piece pieceFunc) error {
 	for {
 		err := g.tryList(ctx, partition, q, c, piece)
@@ -93,7 +92,7 @@ func readablePieces(ctx context.Context, filter acl.KeyFilter, separator string,
 // identityAt returns the caller's identity in a state that is no older than a list with the given index. The index covers changes
 // of permissions, so a watcher that received it with the earlier rules would never be woken for the later ones.
 func (g *Guard) identityAt(ctx context.Context, partition string, c contract.Consistency, index uint64) (*acl.Identity, error) {
-	mayBeForwarded := c != contract.Stale && g.node.Has(request.Replication)
+	mayBeForwarded := c != contract.Stale
 	anyKey := kv.Query{Kind: kv.QueryGet} // the empty name has the index of the last change of any key
 	if mayBeForwarded && partition == aclPartition && !g.hasApplied(ctx, anyKey, index) {
 		if err := g.catchUpWithACLs(ctx); err != nil {

@@ -12,12 +12,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 )
 
-// CachingAccess is an Access that caches tokens.
-type CachingAccess interface {
-	// Expire makes the next use of a token consult the servers.
-	Expire(secret string)
-}
-
 // ExpireToken makes the next check of the request's token as recent as the servers' state.
 func (g *Guard) ExpireToken(r *http.Request) {
 	g.Access.Expire(request.SecretOf(r))

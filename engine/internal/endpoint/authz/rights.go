@@ -219,15 +219,12 @@ func (g *Guard) AdmitDuringSetup(r *http.Request, traits routeattr.Set) error {
 	return contract.ErrSetupPending
 }
 
-// Migrator is a Backend that holdfast migrate can copy into and out of.
-type Migrator interface {
-	// Migration returns nil only if the node lacks request.Migrations.
-	Migration() *importer.Migration
-}
+var errNoMigrations = request.Error(http.StatusNotImplemented, "this node does not support migrations")
 
 // migrating reports whether this node's state has a migration in progress.
 func (g *Guard) migrating() bool {
-	return g.node.Has(request.Migrations) && g.backend.Migration().Err() != nil
+	m := g.backend.Migration()
+	return m != nil && m.Err() != nil
 }
 
 // AdmitDuringMigration refuses requests for replicated data while a migration is in progress.
@@ -244,7 +241,7 @@ func (g *Guard) AdmitDuringMigration(ctx context.Context, traits routeattr.Set) 
 // AdmitWhileReturning refuses changes of replicated data while a fleet switches back to Consul. Sessions can still be renewed.
 // A transaction may only read, so the leader decides.
 func (g *Guard) AdmitWhileReturning(r *http.Request, traits routeattr.Set) error {
-	if r.Method == http.MethodGet || !g.node.Has(request.Migrations) {
+	if r.Method == http.MethodGet || g.backend.Migration() == nil {
 		return nil
 	}
 	if traits.Has(routeattr.DuringMigration) || traits.Has(routeattr.Renewal) || traits.Has(routeattr.Txn) {
@@ -264,16 +261,16 @@ func (g *Guard) Move(r *http.Request) (*importer.Migration, error) {
 		}
 		return g.Migration(r)
 	}
-	if err := g.node.Require(request.Migrations); err != nil {
-		return nil, err
+	if g.backend.Migration() == nil {
+		return nil, errNoMigrations
 	}
 	return g.backend.Migration(), nil
 }
 
 // Migration returns the cluster's side of a migration, which requires ACL write permission.
 func (g *Guard) Migration(r *http.Request) (*importer.Migration, error) {
-	if err := g.node.Require(request.Migrations); err != nil {
-		return nil, err
+	if g.backend.Migration() == nil {
+		return nil, errNoMigrations
 	}
 	if g.Setup.SetupPending() { // ACLs are not enabled yet
 		return nil, contract.ErrSetupPending

@@ -10,7 +10,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -19,6 +18,9 @@ const maxSessionLag = 500 * time.Millisecond
 
 // noSession reads only the index of the sessions, because no ID contains a slash.
 var noSession = kv.Query{Kind: kv.QuerySession, Key: "/"}
+
+// errSessionsDiffer means that this node's copy of the sessions does not satisfy the consistency mode of a request.
+var errSessionsDiffer = errors.New("this node's sessions differ from the leader's")
 
 // ReadableSessions is the sessions of one state, of which a response may show only those that ID may read.
 type ReadableSessions struct {
@@ -35,7 +37,7 @@ func (g *Guard) Sessions(
 		return ReadableSessions{}, contract.Meta{}, err
 	}
 	all, m, err := g.ownSessions(ctx, partition, c)
-	if errors.Is(err, ErrNoKeyspace) {
+	if errors.Is(err, errSessionsDiffer) {
 		all, m, err = g.copySessions(ctx, partition, node, c, hold)
 	}
 	if err != nil {
@@ -48,11 +50,8 @@ func (g *Guard) Sessions(
 	return ReadableSessions{all, id}, m, err
 }
 
-// ownSessions returns this node's copy of the sessions if that satisfies a consistency mode, and otherwise ErrNoKeyspace.
+// ownSessions returns this node's copy of the sessions if that satisfies a consistency mode, and otherwise errSessionsDiffer.
 func (g *Guard) ownSessions(ctx context.Context, partition string, c contract.Consistency) (kv.SessionList, contract.Meta, error) {
-	if !g.node.Has(request.Keyspace) {
-		return kv.SessionList{}, contract.Meta{}, ErrNoKeyspace
-	}
 	required, m, err := g.backend.Read(ctx, partition, noSession, c)
 	if err != nil {
 		return kv.SessionList{}, m, err
@@ -62,21 +61,21 @@ func (g *Guard) ownSessions(ctx context.Context, partition string, c contract.Co
 		state, _, err = g.backend.Keyspace(ctx, partition, "", c, maxSessionLag)
 	}
 	if errors.Is(err, contract.ErrNotReady) {
-		return kv.SessionList{}, m, ErrNoKeyspace
+		return kv.SessionList{}, m, errSessionsDiffer
 	}
 	if err != nil {
 		return kv.SessionList{}, m, err
 	}
 	all := state.Sessions()
 	if all.Index() < required.Index {
-		return all, m, ErrNoKeyspace
+		return all, m, errSessionsDiffer
 	}
 	// A follower can apply a change before the leader does. It must not return that change yet, or a later read at the leader
 	// could return older data.
 	if all.Index() > required.Index && c != contract.Stale {
 		required, m, err = g.backend.Read(ctx, partition, noSession, c)
 		if err == nil && all.Index() > required.Index {
-			err = ErrNoKeyspace
+			err = errSessionsDiffer
 		}
 	}
 	return all, m, err

@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net/http"
 	"regexp"
 	"time"
 
@@ -24,17 +25,13 @@ import (
 // readerTimeout is how long a read of the timeline waits for a leader before it returns only the public events.
 const readerTimeout = 2 * time.Second
 
-// Chronicler is a Backend that keeps a timeline.
-type Chronicler interface {
-	// Timeline returns nil only if the node lacks request.Timeline.
-	Timeline() *timeline.Timeline
-}
+var errNoTimeline = request.Error(http.StatusNotImplemented, "this node keeps no timeline")
 
 // Events returns the events that match a query and that the caller may read. A node that can check no token returns those that
 // need none, which are what /_status/cluster has shown at their time.
 func (g *Guard) Events(ctx context.Context, q api.TimelineQuery) (api.Timeline, error) {
-	if err := g.node.Require(request.Timeline); err != nil {
-		return api.Timeline{}, err
+	if g.backend.Timeline() == nil {
+		return api.Timeline{}, errNoTimeline
 	}
 	if g.Setup.IsOwner(secretIn(ctx)) {
 		return g.eventsFor(ctx, acl.Manager(acl.OwnerName), q), nil
@@ -149,7 +146,7 @@ func mayCountKeys(id *acl.Identity, prefix string) bool {
 
 // RecordRestore records that the caller has restored keys under a prefix. source completes the summary, as in "from a backup".
 func (g *Guard) RecordRestore(ctx context.Context, partition, prefix string, keys int64, source string, change api.ChangeID) {
-	if g.node.Has(request.Timeline) {
+	if g.backend.Timeline() != nil {
 		g.backend.Timeline().Record(api.TimelineEvent{
 			Action: actionOf(ctx),
 
@@ -161,7 +158,7 @@ func (g *Guard) RecordRestore(ctx context.Context, partition, prefix string, key
 
 // attribute tells the timeline who has sent a command, if that command can cause events.
 func (g *Guard) attribute(ctx context.Context, partition string, cmd *kv.Command, res *kv.Result) {
-	if res.OK && (cmd.Op == kv.OpEndSession || cmd.Op == kv.OpSettings || cmd.DeletesTree()) && g.node.Has(request.Timeline) {
+	if res.OK && (cmd.Op == kv.OpEndSession || cmd.Op == kv.OpSettings || cmd.DeletesTree()) && g.backend.Timeline() != nil {
 		g.backend.Timeline().Attribute(cmp.Or(partition, "default"), cmd.Op, res.Index, g.timelineAuthor(ctx))
 	}
 }

@@ -54,14 +54,10 @@ const firstRecheck = 5 * time.Millisecond
 
 // Query returns the blocking query state of a request for q, or nil if the request does not block.
 func (rd *Reader) Query(w http.ResponseWriter, p *request.Params, q kv.Query) (*Query, error) {
-	if !rd.node.Has(request.BlockingQueries) {
-		return rd.QueryOn(w, p, nil, q)
-	}
 	return rd.QueryOn(w, p, rd.backend, q)
 }
 
-// QueryOn is like Query, but gets its change notifications from waiter. If waiter is nil, the
-// request does not block.
+// QueryOn is like Query, but gets its change notifications from waiter.
 func (rd *Reader) QueryOn(w http.ResponseWriter, p *request.Params, waiter Waiter, q kv.Query) (*Query, error) {
 	query, err := rd.parse(w, p, waiter, q)
 	if x, served := w.(*watch); served && err == nil {
@@ -90,7 +86,7 @@ func (rd *Reader) parse(w http.ResponseWriter, p *request.Params, waiter Waiter,
 			return nil, request.BadRequest("Invalid wait time")
 		}
 	}
-	if after == 0 || waiter == nil {
+	if after == 0 {
 		return nil, nil // the request does not block
 	}
 	if wait <= 0 {
@@ -101,7 +97,7 @@ func (rd *Reader) parse(w http.ResponseWriter, p *request.Params, waiter Waiter,
 	until := time.Now().Add(wait)
 	_ = http.NewResponseController(w).SetWriteDeadline(until.Add(request.WriteTimeout)) // fails only for a test's ResponseWriter
 	var replica authz.Replica
-	if p.Consistency() != contract.Stale && rd.node.Has(request.Replication) {
+	if p.Consistency() != contract.Stale && !rd.node.Relays {
 		replica = rd.backend
 	}
 	return &Query{guard: rd.guard, waiter: waiter, replica: replica, partition: p.Partition, q: q, after: after, seen: after, until: until}, nil

@@ -174,9 +174,6 @@ func (m membersWaiter) Changed(ctx context.Context, partition string, _ kv.Query
 // Members returns the leader's view of the servers. For a blocking query, it waits until that view is newer than the
 // client's index.
 func (rd *Reader) Members(w http.ResponseWriter, r *http.Request, p *request.Params) (*contract.Members, error) {
-	if err := rd.node.Require(request.Members); err != nil {
-		return nil, err
-	}
 	wait, err := rd.Unreplicated(w, p, membersWaiter{rd.backend})
 	if err != nil {
 		return nil, err

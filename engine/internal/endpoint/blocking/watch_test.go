@@ -155,7 +155,7 @@ func TestBusyWatchEndsWithItsNode(t *testing.T) {
 
 // defaultPolicy resolves every token to the anonymous one. It is also a Waiter whose index never moves.
 type defaultPolicy struct {
-	authz.NodeAccess
+	authz.Access
 	allows bool
 }
 

@@ -32,9 +32,6 @@ func (e *Endpoints) Lock(w http.ResponseWriter, r *http.Request, p *request.Para
 	if key == "" {
 		return request.BadRequest("Missing key name: specify ?key")
 	}
-	if err := e.node.Require(request.Keyspace); err != nil {
-		return err
-	}
 	keys := []string{key}
 	if !isShared(key) {
 		keys = append(keys, strings.TrimSuffix(key, "/")+"/"+lockName)
@@ -115,10 +112,6 @@ func (e *Endpoints) explainLock(ctx context.Context, p *request.Params, key stri
 
 // addLastLoss adds the newest event about the lock that the caller may read.
 func (e *Endpoints) addLastLoss(ctx context.Context, partition string, out *api.LockExplanation) error {
-	if !e.node.Has(request.Timeline) {
-		out.Incomplete = "this node keeps no timeline, so it does not know how earlier holders lost the lock"
-		return nil
-	}
 	t, err := e.guard.Events(ctx, api.TimelineQuery{Kinds: []api.TimelineKind{api.TimelineLock}, Subject: out.Key, Exact: true})
 	if err != nil {
 		return err

@@ -39,9 +39,6 @@ var actionNames = map[kv.Action]api.KVAction{
 
 // History serves /v1/kv-history/<key>.
 func (e *Endpoints) History(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	if err := e.node.Require(request.Keyspace); err != nil {
-		return err
-	}
 	keys, err := spanOf(p)
 	if err != nil {
 		return err

@@ -102,7 +102,7 @@ const copiedBytes = 16 << 10
 // retainable returns an entry that may wait for its turn to be sent. A follower has received a copy from the leader, which it
 // replaces with its own if that is equal, and charges otherwise.
 func (e *Endpoints) retainable(w http.ResponseWriter, r *http.Request, p *request.Params, entry *kv.Entry) (*kv.Entry, error) {
-	if len(entry.Value) <= copiedBytes || p.Consistency() == contract.Stale || !e.node.Has(request.Replication) {
+	if len(entry.Value) <= copiedBytes || p.Consistency() == contract.Stale {
 		return entry, nil
 	}
 	own, _, err := e.guard.Read(r.Context(), p.Partition, kv.Query{Kind: kv.QueryGet, Key: entry.Key}, contract.Stale)

@@ -69,7 +69,7 @@ func (l *listRequest) share() error {
 	whole := l.query.limit == 0 && !l.query.changes
 	v, m, err := l.keys(whole)
 	switch {
-	case errors.Is(err, authz.ErrNoKeyspace), whole && errors.Is(err, contract.ErrNotReady) && l.consistency != contract.Stale:
+	case whole && errors.Is(err, contract.ErrNotReady) && l.consistency != contract.Stale:
 		return errUnshared
 	case err != nil:
 		return err

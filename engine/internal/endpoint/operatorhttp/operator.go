@@ -10,11 +10,13 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"net/http"
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
@@ -28,19 +30,48 @@ import (
 type Backend interface {
 	request.Status
 	blocking.MemberLister
-	Archiver
-	Leveler
-	PrefixSizer
-	ReadinessReporter
-	Remover
-	RestoreChecker
-	Restorer
-	Transferrer
+
+	// LeaderAddress returns the leader's server RPC address as host:port, or "" if no leader is known.
 	LeaderAddress(partition string) (string, error)
+	// RaftConfiguration returns the committed configuration that this node knows.
 	RaftConfiguration(partition string) (api.RaftConfiguration, error)
+
+	// Ready returns nil while the node can serve reads and writes, and otherwise the reason. It does not block.
+	// The reason is shown to clients that have no token.
+	Ready() error
+
+	// PrefixSizes returns the prefixes that have a quota, and the top largest first segments. It needs no leader.
+	PrefixSizes(top int) []api.PrefixUsage
+
+	// RemoveServer removes a server, by ID, from a partition. The leader performs the removal, and returns ErrRefused
+	// unless the remaining servers form a majority. An unknown ID is not an error.
+	RemoveServer(ctx context.Context, partition, id string) error
+
+	// TransferLeader transfers the leadership of a partition to the server with the given ID, or to the healthiest
+	// server if id is empty. It returns ErrRefused unless the target is a responsive voter that has all acknowledged
+	// writes.
+	TransferLeader(ctx context.Context, partition, id string) error
+
+	// Level returns the partition's level and the highest level that each server supports.
+	Level(ctx context.Context, partition string) (api.Level, error)
+	// RaiseLevel raises a partition to the highest level that all its servers support. It returns ErrRefused if a
+	// server does not respond.
+	RaiseLevel(ctx context.Context, partition string) error
+
+	// Archive starts an archive of a partition, or of all partitions if the name is empty. With Stale it contains this
+	// node's current state. Otherwise it contains every write that was acknowledged before the call, and the error is
+	// ErrNoLeader if no leader is available.
+	Archive(ctx context.Context, partition string, c contract.Consistency) (Archive, contract.Meta, error)
+
+	// Restore reads an archive and replaces the keys of its partitions, each atomically for readers. It returns when
+	// the restore is complete. ErrBadArchive and ErrRefused mean that nothing was changed.
+	Restore(ctx context.Context, archive io.Reader, o contract.RestoreOptions) error
+
+	// CheckRestore reads an archive and returns the error with which Restore would refuse it now. It changes no data.
+	CheckRestore(ctx context.Context, archive io.Reader, o contract.RestoreOptions) error
 }
 
-// Config configures the endpoints. httpapi.Config describes the fields of the same names.
+// Config configures the endpoints. wiring.Config describes the fields of the same names.
 type Config struct {
 	Backend         Backend
 	Surveyor        *clusterstatus.Surveyor
@@ -62,16 +93,6 @@ type Endpoints struct {
 // New returns the endpoints of a node.
 func New(node *request.Node, guard *authz.Guard, reader *blocking.Reader, cfg Config) *Endpoints {
 	return &Endpoints{node: node, guard: guard, reader: reader, cfg: cfg, archives: make(chan struct{}, maxArchives), restoring: make(chan struct{}, 1)}
-}
-
-// Leveler is a Backend whose partitions have a format level. A format that older versions cannot read is written only
-// once all servers support it.
-type Leveler interface {
-	// Level returns the partition's level and the highest level that each server supports.
-	Level(ctx context.Context, partition string) (api.Level, error)
-	// RaiseLevel raises a partition to the highest level that all its servers support. It returns ErrRefused if a
-	// server does not respond.
-	RaiseLevel(ctx context.Context, partition string) error
 }
 
 // Level reports the partition's format level, or raises it on PUT.

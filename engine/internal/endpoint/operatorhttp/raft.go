@@ -4,7 +4,6 @@
 package operatorhttp
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"slices"
@@ -14,21 +13,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 )
-
-// Remover is a Backend that can remove servers from the cluster.
-type Remover interface {
-	// RemoveServer removes a server, by ID, from a partition. The leader performs the removal, and returns ErrRefused
-	// unless the remaining servers form a majority. An unknown ID is not an error.
-	RemoveServer(ctx context.Context, partition, id string) error
-}
-
-// Transferrer is a Backend that can hand leadership to another server.
-type Transferrer interface {
-	// TransferLeader transfers the leadership of a partition to the server with the given ID, or to the healthiest
-	// server if id is empty. It returns ErrRefused unless the target is a responsive voter that has all acknowledged
-	// writes.
-	TransferLeader(ctx context.Context, partition, id string) error
-}
 
 func (e *Endpoints) StatusLeader(w http.ResponseWriter, _ *http.Request, p *request.Params) error {
 	addr, err := e.cfg.Backend.LeaderAddress(p.Partition)
@@ -69,7 +53,7 @@ func (e *Endpoints) RaftConfiguration(w http.ResponseWriter, r *http.Request, p 
 	if c.Servers == nil {
 		c.Servers = []api.RaftServer{}
 	}
-	if e.node.Has(request.Members) && e.cfg.ServersByNodeID {
+	if e.cfg.ServersByNodeID {
 		all, _, err := e.cfg.Backend.Members(r.Context(), p.Partition, contract.Stale)
 		if err != nil {
 			return err
@@ -93,9 +77,6 @@ func (e *Endpoints) shownID(r *http.Request, servers []contract.Member, id strin
 
 // RemovePeer removes the server that ?id or ?address identifies, as in Consul.
 func (e *Endpoints) RemovePeer(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	if err := e.node.Require(request.ServerRemoval); err != nil {
-		return err
-	}
 	id, known, err := e.serverID(r, p)
 	if err != nil {
 		return err
@@ -138,15 +119,13 @@ func (e *Endpoints) serverID(r *http.Request, p *request.Params) (id string, kno
 	if p.Address != "" {
 		return "", false, request.Failed(fmt.Sprintf("address %q was not found in the Raft configuration", p.Address))
 	}
-	if e.node.Has(request.Members) {
-		all, _, err := e.cfg.Backend.Members(r.Context(), p.Partition, contract.Stale)
-		if err != nil {
-			return "", false, err
-		}
-		for _, m := range all.Servers {
-			if m.NodeID == p.ID {
-				return m.ID, slices.ContainsFunc(c.Servers, func(s api.RaftServer) bool { return s.ID == m.ID }), nil
-			}
+	all, _, err := e.cfg.Backend.Members(r.Context(), p.Partition, contract.Stale)
+	if err != nil {
+		return "", false, err
+	}
+	for _, m := range all.Servers {
+		if m.NodeID == p.ID {
+			return m.ID, slices.ContainsFunc(c.Servers, func(s api.RaftServer) bool { return s.ID == m.ID }), nil
 		}
 	}
 	return p.ID, false, nil
@@ -154,9 +133,6 @@ func (e *Endpoints) serverID(r *http.Request, p *request.Params) (id string, kno
 
 // TransferLeader transfers leadership, as in Consul. The target's ?id is optional.
 func (e *Endpoints) TransferLeader(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	if err := e.node.Require(request.LeaderTransfers); err != nil {
-		return err
-	}
 	id := ""
 	if p.ID != "" || p.Address != "" {
 		var err error

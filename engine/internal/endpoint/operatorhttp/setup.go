@@ -21,9 +21,6 @@ func (e *Endpoints) Setup(w http.ResponseWriter, r *http.Request, p *request.Par
 			return err
 		}
 	}
-	if err := e.node.Require(request.Setup); err != nil {
-		return err
-	}
 	if r.Method == http.MethodGet {
 		s, err := e.guard.Setup.Setup(r.Context())
 		if err != nil {
@@ -50,9 +47,6 @@ func (e *Endpoints) Setup(w http.ResponseWriter, r *http.Request, p *request.Par
 
 // RestoreBackup serves /v1/operator/setup/restore.
 func (e *Endpoints) RestoreBackup(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	if err := e.node.Require(request.Setup); err != nil {
-		return err
-	}
 	var req api.BackupRestore
 	if err := request.ReadJSON(w, r, &req); err != nil {
 		return err

@@ -5,7 +5,6 @@ package operatorhttp
 
 import (
 	"bufio"
-	"context"
 	"io"
 	"net/http"
 	"slices"
@@ -17,14 +16,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 )
-
-// Archiver is a Backend that can write all of its keys to an archive.
-type Archiver interface {
-	// Archive starts an archive of a partition, or of all partitions if the name is empty. With Stale it contains this
-	// node's current state. Otherwise it contains every write that was acknowledged before the call, and the error is
-	// ErrNoLeader if no leader is available.
-	Archive(ctx context.Context, partition string, c contract.Consistency) (Archive, contract.Meta, error)
-}
 
 // Archive is a snapshot in memory that can be written once while the node keeps serving. The caller must close it.
 type Archive interface {
@@ -51,9 +42,6 @@ var (
 func (e *Endpoints) Snapshot(w http.ResponseWriter, r *http.Request, p *request.Params) error {
 	if r.Method == http.MethodPut || r.Method == http.MethodPost {
 		return e.restore(w, r, p)
-	}
-	if err := e.node.Require(request.Snapshots); err != nil {
-		return err
 	}
 	select {
 	case e.archives <- struct{}{}:
@@ -103,19 +91,6 @@ func (p *deadlineWriter) Write(b []byte) (int, error) {
 	return p.w.Write(b)
 }
 
-// Restorer is a Backend that can replace its keys with those of an archive.
-type Restorer interface {
-	// Restore reads an archive and replaces the keys of its partitions, each atomically for readers. It returns when
-	// the restore is complete. ErrBadArchive and ErrRefused mean that nothing was changed.
-	Restore(ctx context.Context, archive io.Reader, o contract.RestoreOptions) error
-}
-
-// RestoreChecker is a Restorer that supports dry runs.
-type RestoreChecker interface {
-	// CheckRestore reads an archive and returns the error with which Restore would refuse it now. It changes no data.
-	CheckRestore(ctx context.Context, archive io.Reader, o contract.RestoreOptions) error
-}
-
 var (
 	errRestoreMethod = request.Error(http.StatusMethodNotAllowed, "use PUT to restore a snapshot, or POST with ?dry-run to check it")
 	errStaleRestore  = request.Error(http.StatusInternalServerError, "stale not allowed for restore") // Consul's text
@@ -132,9 +107,6 @@ var restoreParams = []string{
 // restore serves PUT /v1/snapshot, and POST for a dry run. A dry run has its own method because earlier releases ignore the
 // parameter, and would restore the archive.
 func (e *Endpoints) restore(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	if err := e.node.Require(request.Restores); err != nil {
-		return err
-	}
 	for name := range r.URL.Query() {
 		if !slices.Contains(restoreParams, name) {
 			return request.BadRequest("unknown parameter %.80q: a restore accepts dry-run, only-empty, keep-acls, other-cluster and partition", name)
@@ -146,9 +118,6 @@ func (e *Endpoints) restore(w http.ResponseWriter, r *http.Request, p *request.P
 		return errRestoreMethod
 	}
 	if dryRun {
-		if err := e.node.Require(request.RestoreChecks); err != nil {
-			return err
-		}
 		restore = e.cfg.Backend.CheckRestore
 	}
 	if p.Stale {

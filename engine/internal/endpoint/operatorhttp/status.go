@@ -19,13 +19,6 @@ import (
 // enabled. Client nodes learn the setting from it, because they may have no token that can read settings.
 const RefuseLinkLocalHeader = "Holdfast-Refuse-Link-Local"
 
-// ReadinessReporter is a Backend that reports whether it can serve. Any other Backend is ready until it drains.
-type ReadinessReporter interface {
-	// Ready returns nil while the node can serve reads and writes, and otherwise the reason. It does not block.
-	// The reason is shown to clients that have no token.
-	Ready() error
-}
-
 // Ready serves /_status/ready.
 func (e *Endpoints) Ready(w http.ResponseWriter, _ *http.Request, _ *request.Params) error {
 	w.Header().Set("Cache-Control", "no-store")

@@ -15,12 +15,6 @@ import (
 // maxSized is the number of the largest prefixes whose size a report considers.
 const maxSized = 1024
 
-// PrefixSizer is a Backend that knows the size of the data by key prefix.
-type PrefixSizer interface {
-	// PrefixSizes returns the prefixes that have a quota, and the top largest first segments. It needs no leader.
-	PrefixSizes(top int) []api.PrefixUsage
-}
-
 // NodeUsage serves /v1/agent/usage.
 func (e *Endpoints) NodeUsage(w http.ResponseWriter, r *http.Request, p *request.Params) error {
 	usage, _, err := e.nodeUsage(r)

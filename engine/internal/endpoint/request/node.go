@@ -36,9 +36,7 @@ type Node struct {
 	ConsulValues bool
 	// Relays is true on a client node, which has no data and relays most requests to the servers.
 	Relays bool
-	// Lacks is what the backend cannot do. It is zero on a server.
-	Lacks Capability
-	Times Times
+	Times  Times
 	// Stopping is closed to end streaming responses.
 	Stopping <-chan struct{}
 	// Budget is the node's ledger. It may be nil.

@@ -21,12 +21,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 )
 
-// Config configures a Router. httpapi.Config describes the fields of the same names.
+// Config configures a Router. wiring.Config describes the fields of the same names.
 type Config struct {
 	Endpoints      Endpoints
 	Hosts          []string
 	Console, Relay http.Handler
-	Local          []string
 	ClientNode     bool
 	// Views means that the endpoints have the views of a client node.
 	Views bool
@@ -200,10 +199,7 @@ func (rt *Router) relayed(r *http.Request) bool {
 			return true
 		}
 	}
-	if rt.cfg.ClientNode && traits.Has(routeattr.Local) {
-		return false
-	}
-	return r.URL.Path == clusterStatusPath || !slices.ContainsFunc(rt.cfg.Local, func(prefix string) bool { return strings.HasPrefix(r.URL.Path, prefix) })
+	return !rt.cfg.ClientNode || !traits.Has(routeattr.Local)
 }
 
 // relayedToDeny reports whether a client node that denies by default must confirm that the servers do so too. A view

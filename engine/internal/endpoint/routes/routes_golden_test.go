@@ -78,7 +78,7 @@ func TestRouteDecisions(t *testing.T) {
 type tracingNode struct {
 	authz.Backend
 	request.Status
-	authz.NodeAccess
+	authz.Access
 	uninformed bool
 	calls      []string
 }

@@ -78,7 +78,7 @@ func TestRoutesHaveForwardRules(t *testing.T) {
 }
 
 // unrestricted has ACLs enabled, and grants every token all permissions.
-type unrestricted struct{ authz.NodeAccess }
+type unrestricted struct{ authz.Access }
 
 func (unrestricted) On() (on, allows bool)         { return true, true }
 func (unrestricted) Settled(context.Context) error { return nil }

@@ -12,7 +12,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/operatorhttp"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/timeline"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -21,8 +20,8 @@ import (
 // ErrNotServer never reaches a client, because a client node relays the requests that need a server.
 var ErrNotServer = errors.New("this node is not a server")
 
-// Absent stands in for the methods that a Server has and a Client does not. Never embed it in a server: it would take the
-// place of a renamed method, and the build would succeed.
+// Absent stands in for the methods that a Server has and a Client does not. Never embed it in a real server: it would take
+// the place of a renamed method, and the build would succeed.
 type Absent struct{}
 
 // A node without replicated state has nothing to wait for or to protect.
@@ -59,65 +58,65 @@ func (Absent) RaftConfiguration(string) (api.RaftConfiguration, error) {
 }
 
 func (Absent) Keyspace(context.Context, string, string, contract.Consistency, time.Duration) (kv.Keyspace, contract.Meta, error) {
-	return kv.Keyspace{}, contract.Meta{}, request.Keyspace.Err()
+	return kv.Keyspace{}, contract.Meta{}, ErrNotServer
 }
 
 func (Absent) Catalog(context.Context, string, contract.Consistency) (kv.Catalog, contract.Meta, error) {
-	return kv.Catalog{}, contract.Meta{}, request.Catalog.Err()
+	return kv.Catalog{}, contract.Meta{}, ErrNotServer
 }
 
 func (Absent) Changed(context.Context, string, kv.Query, uint64) (uint64, error) {
-	return 0, request.BlockingQueries.Err()
+	return 0, ErrNotServer
 }
 
 func (Absent) RenewSession(context.Context, string, string) (kv.Session, error) {
-	return kv.Session{}, request.Sessions.Err()
+	return kv.Session{}, ErrNotServer
 }
 
 func (Absent) Members(context.Context, string, contract.Consistency) (contract.Members, contract.Meta, error) {
-	return contract.Members{}, contract.Meta{}, request.Members.Err()
+	return contract.Members{}, contract.Meta{}, ErrNotServer
 }
 
 func (Absent) MembersChanged(context.Context, string, uint64) (uint64, error) {
-	return 0, request.Members.Err()
+	return 0, ErrNotServer
 }
 
 func (Absent) RemoveServer(context.Context, string, string) error {
-	return request.ServerRemoval.Err()
+	return ErrNotServer
 }
 
 func (Absent) TransferLeader(context.Context, string, string) error {
-	return request.LeaderTransfers.Err()
+	return ErrNotServer
 }
 
 func (Absent) Level(context.Context, string) (api.Level, error) {
-	return api.Level{}, request.Levels.Err()
+	return api.Level{}, ErrNotServer
 }
 
 func (Absent) RaiseLevel(context.Context, string) error {
-	return request.Levels.Err()
+	return ErrNotServer
 }
 
 func (Absent) Archive(context.Context, string, contract.Consistency) (operatorhttp.Archive, contract.Meta, error) {
-	return nil, contract.Meta{}, request.Snapshots.Err()
+	return nil, contract.Meta{}, ErrNotServer
 }
 
 func (Absent) Restore(context.Context, io.Reader, contract.RestoreOptions) error {
-	return request.Restores.Err()
+	return ErrNotServer
 }
 
 func (Absent) CheckRestore(context.Context, io.Reader, contract.RestoreOptions) error {
-	return request.RestoreChecks.Err()
+	return ErrNotServer
 }
 
 func (Absent) Setup(context.Context) (api.Setup, error) {
-	return api.Setup{}, request.Setup.Err()
+	return api.Setup{}, ErrNotServer
 }
 
 func (Absent) RestoreBackup(context.Context, api.BackupRestore) (api.BackupRestored, error) {
-	return api.BackupRestored{}, request.Setup.Err()
+	return api.BackupRestored{}, ErrNotServer
 }
 
 func (Absent) CompleteSetup(context.Context, map[string]*string) (kv.Result, error) {
-	return kv.Result{}, request.Setup.Err()
+	return kv.Result{}, ErrNotServer
 }

@@ -4,6 +4,8 @@
 package wiring
 
 import (
+	"context"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
@@ -27,40 +29,36 @@ type Server interface {
 
 // Client is everything that the handlers call on a client node. Requests that need more are relayed to a server.
 type Client interface {
-	agenthttp.Hoster
 	agenthttp.Joiner
-	agenthttp.Leaver
 	agenthttp.Mover
-	operatorhttp.ReadinessReporter
 	request.Status
 	Gossip() *gossip.Pool
+	Host() agenthttp.Host
+	Leave(ctx context.Context) error
+	Ready() error
 }
 
 // A Backend is a node of any kind, as the handlers use it.
 type Backend struct {
 	methods Server
-	joiner  agenthttp.Joiner // nil on a server
+	joiner  agenthttp.Joiner // nil on a server that has a cluster
 	mover   agenthttp.Mover  // nil unless it is a client node
-	lacks   request.Capability
 }
 
 // ForServer returns the Backend of a server.
 func ForServer(s Server) Backend { return Backend{methods: s} }
 
+// ForPending returns the Backend of a server that has no cluster yet.
+func ForPending(s Server, j agenthttp.Joiner) Backend { return Backend{methods: s, joiner: j} }
+
 // ForClient returns the Backend of a client node.
 func ForClient(c Client) Backend {
-	const has = request.HostInfo | request.Leave
-	return Backend{methods: clientMethods{Client: c}, joiner: c, mover: c, lacks: ^has}
+	return Backend{methods: clientMethods{Client: c}, joiner: c, mover: c}
 }
 
 type clientMethods struct {
 	Client
 	Absent
-}
-
-// Partial returns the Backend of a node that lacks capabilities, and has the methods of Absent in their place. joiner may be nil.
-func Partial(methods Server, joiner agenthttp.Joiner, lacks request.Capability) Backend {
-	return Backend{methods: methods, joiner: joiner, lacks: lacks}
 }
 
 // Ready returns nil while the node can serve, and otherwise the reason.

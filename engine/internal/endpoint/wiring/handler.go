@@ -3,8 +3,6 @@
 
 // Package wiring connects the packages that serve the HTTP API, and declares what they need from a node: a [Server] or a
 // [Client]. No handler discovers a method by type assertion, so a node that lacks one does not compile.
-//
-// Backends from other modules have optional interfaces instead. Package httpapi adapts them.
 package wiring
 
 import (
@@ -41,38 +39,54 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/cpus"
 )
 
-// Config configures the HTTP API. Backend and Access are required. httpapi.Config describes the other fields.
+// Config configures the HTTP API. Backend and Access are required. A route whose optional part is nil responds with 501.
 type Config struct {
 	Backend Backend
-	Access  authz.NodeAccess
+	// Access resolves tokens. Restrictions apply in addition to it.
+	Access       authz.Access
+	Restrictions authz.Restrictions
+	// Hosts are the names, without port, that are accepted in the Host header in addition to IP addresses and
+	// localhost. "*" allows any name.
+	Hosts []string
+	// Times limits the durations that clients may request.
+	Times request.Times
+	// Admission limits clients; nil imposes no limits.
+	Admission *admission.Controller
+	// Cache shares responses between requests, and Usage reports who uses the node. If either is nil, the handler has its own.
+	Cache  *memo.Cache
+	Usage  *usage.Meter
+	Logger hclog.Logger
+	// Stopping is closed to terminate streaming responses.
+	Stopping <-chan struct{}
 
-	Logger              hclog.Logger
-	Metrics, Prometheus http.Handler
-	Console             http.Handler
-	Surveyor            *clusterstatus.Surveyor
-	Hosts               []string
-	Datacenter          string
-	Services            *localstate.Agent
-	Autopilot           operatorhttp.Autopilot
-	ServersByNodeID     bool
-	Addresses           agenthttp.Addresses
-	GossipPort          string
-	Reload              func(context.Context) error
-	Stop                func()
-	Datacenters         request.Datacenters
-	Relay               http.Handler
-	Local               []string
-	ClientNode          bool
-	Views               *views.Store
-	Drainer             agenthttp.Drainer
-	Diagnostics         agenthttp.Diagnoser
-	Stopping            <-chan struct{}
-	Restrictions        authz.Restrictions
-	Times               request.Times
-	Admission           *admission.Controller
-	Cache               *memo.Cache
-	Usage               *usage.Meter
-	Explainer           explainhttp.Explainer
+	// Datacenter is the name of the local datacenter, dc1 by default. As in Consul, it is converted to lower case.
+	// Datacenters are the others that ?dc may select.
+	Datacenter  string
+	Datacenters request.Datacenters
+	// Addresses and GossipPort are reported in /v1/agent/self.
+	Addresses  agenthttp.Addresses
+	GossipPort string
+	// Autopilot is the default autopilot configuration.
+	Autopilot operatorhttp.Autopilot
+	// ServersByNodeID identifies servers by the IDs of their nodes, as Consul does, unless a request has ?server-ids.
+	ServersByNodeID bool
+
+	// The optional parts, with the routes that they serve.
+	Metrics, Prometheus http.Handler                // /v1/agent/metrics, as JSON and for ?format=prometheus
+	Console             http.Handler                // /ui, which responds with 404 without it
+	Surveyor            *clusterstatus.Surveyor     // /_status/cluster
+	Services            *localstate.Agent           // the node's own services and checks
+	Reload              func(context.Context) error // /v1/agent/reload
+	Stop                func()                      // /v1/agent/leave; it shuts the process down gracefully
+	Drainer             agenthttp.Drainer           // /v1/agent/drain
+	Diagnostics         agenthttp.Diagnoser         // /v1/agent/diagnostics
+	Explainer           explainhttp.Explainer       // /v1/agent/explain
+
+	// These are set on a client node. Relay serves every route that the node does not serve itself, and Views serves reads of
+	// services and watched keys.
+	ClientNode bool
+	Relay      http.Handler
+	Views      *views.Store
 
 	// These are as in request.Node.
 	ClockProblem      func() *api.Problem
@@ -153,7 +167,7 @@ func NewHandler(cfg Config) http.Handler {
 	}
 	router = routes.New(node, guard, reader, routes.Config{
 		Endpoints: endpoints, Hosts: slices.Clone(cfg.Hosts), Console: cfg.Console,
-		Relay: cfg.Relay, Local: slices.Clone(cfg.Local), ClientNode: cfg.ClientNode, Views: held != nil,
+		Relay: cfg.Relay, ClientNode: cfg.ClientNode, Views: held != nil,
 	})
 	var handler http.Handler = router
 	if cfg.Front != nil {
@@ -175,7 +189,6 @@ func newNode(cfg *Config) *request.Node {
 		Status:       cfg.Backend.methods,
 		Pool:         cfg.Backend.methods.Gossip,
 		Joins:        cfg.Backend.joiner != nil,
-		Lacks:        cfg.Backend.lacks,
 		Log:          cfg.Logger,
 		Datacenter:   strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")),
 		Datacenters:  cfg.Datacenters,

@@ -107,8 +107,7 @@ func degrades(was, next string) bool {
 	return next == api.HealthCritical || was == api.HealthPassing && next == api.HealthWarning
 }
 
-// ResolveToken implements localstate.ACLs by calling Who. Who keeps its name because the released interface httpapi.Access
-// requires it.
+// ResolveToken implements localstate.ACLs by calling Who.
 func (a *Resolver) ResolveToken(ctx context.Context, secret string) (*acl.Identity, error) {
 	return a.Who(ctx, secret)
 }

@@ -43,7 +43,7 @@ type Options struct {
 	Logger       hclog.Logger
 }
 
-// Resolver implements httpapi.Access for a server, from the default partition.
+// Resolver implements authz.Access for a server, from the default partition.
 type Resolver struct {
 	replica   feature.Replica
 	opts      Options
@@ -120,7 +120,7 @@ func (a *Resolver) mode() (m accessMode, usable bool) {
 	return accessMode{on: m.on || a.cached.on || leaderOn || s.Pending.EnablesACLs}, false
 }
 
-// On implements httpapi.Access.
+// On implements authz.Access.
 func (a *Resolver) On() (on, allows bool) {
 	m, _ := a.mode()
 	return m.on, m.allows
@@ -138,7 +138,7 @@ func (a *Resolver) Uninformed() bool {
 	return s.StartedEmpty && !s.CaughtUp || s.Err != nil
 }
 
-// Settled implements httpapi.Access. If the leader reports that ACLs are disabled, the node forwards requests while it
+// Settled implements authz.Access. If the leader reports that ACLs are disabled, the node forwards requests while it
 // catches up.
 func (a *Resolver) Settled(ctx context.Context) error {
 	if s := a.replica.Status(); s.Err != nil || s.CaughtUp {
@@ -177,7 +177,7 @@ func (a *Resolver) usableMode(ctx context.Context) (accessMode, error) {
 	return m, err
 }
 
-// Who implements httpapi.Access. An unknown token may be new, so it is looked up again in a state as recent as the
+// Who implements authz.Access. An unknown token may be new, so it is looked up again in a state as recent as the
 // leader's. The owner token does not depend on the state.
 func (a *Resolver) Who(ctx context.Context, secret string) (*acl.Identity, error) {
 	defer telemetry.Process().ConsulTimer("acl.ResolveToken").Stop()
@@ -227,7 +227,7 @@ func (a *Resolver) Accessor(secret string) string {
 	return strings.TrimPrefix(token.Name, acl.TokenPrefix)
 }
 
-// Holder implements httpapi.Access.
+// Holder implements authz.Access.
 func (a *Resolver) Holder(ctx context.Context, hash string) (*acl.Identity, error) {
 	m, err := a.usableMode(ctx)
 	if err != nil {
@@ -236,7 +236,7 @@ func (a *Resolver) Holder(ctx context.Context, hash string) (*acl.Identity, erro
 	return a.authority.ResolveHash(a.state(), hash, m.allows)
 }
 
-// Again implements httpapi.Access.
+// Again implements authz.Access.
 func (a *Resolver) Again() (number uint64, forget func()) {
 	path := filepath.Join(a.opts.Dir, ResetFile)
 	b, err := vfs.OS{}.ReadFile(path)

@@ -28,7 +28,7 @@ const (
 	suspectedHeader = "Holdfast-Acls-Suspected"
 	// paddingHeader makes a request and its response large.
 	paddingHeader = "Holdfast-Padding"
-	// notReadyHeader is httpapi.NotReadyHeader: the attempt had no effect.
+	// notReadyHeader is api.NotReadyHeader: the attempt had no effect.
 	notReadyHeader = "Holdfast-Not-Ready"
 	// setupHeader is api.SetupHeader: no server accepts clients yet, so a retry is futile.
 	setupHeader = "Holdfast-Setup-Pending"

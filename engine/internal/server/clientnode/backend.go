@@ -4,45 +4,23 @@
 package clientnode
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// The handlers use a Client as a wiring.Client. It is released as node.Client, so it also remains an httpapi.Backend.
-var _ httpapi.Backend = (*Client)(nil)
+var _ wiring.Client = (*Client)(nil)
 
-// Apply implements httpapi.Backend.
-func (c *Client) Apply(context.Context, string, kv.Command) (kv.Result, error) {
-	return kv.Result{}, wiring.ErrNotServer
-}
-
-// Read implements httpapi.Backend.
-func (c *Client) Read(context.Context, string, kv.Query, contract.Consistency) (kv.Answer, contract.Meta, error) {
-	return kv.Answer{}, contract.Meta{}, wiring.ErrNotServer
-}
-
-// LeaderAddress implements httpapi.Backend.
-func (c *Client) LeaderAddress(string) (string, error) { return "", wiring.ErrNotServer }
-
-// RaftConfiguration implements httpapi.Backend.
-func (c *Client) RaftConfiguration(string) (api.RaftConfiguration, error) {
-	return api.RaftConfiguration{}, wiring.ErrNotServer
-}
-
-// Settings implements httpapi.Backend.
+// Settings implements wiring.Client. A client node has no copy of them.
 func (c *Client) Settings() api.Settings { return api.Settings{} }
 
-// Stores implements httpapi.Backend. A client node has no stores.
+// Stores implements wiring.Client. A client node has no stores.
 func (c *Client) Stores() api.NodeStores {
 	out := api.NodeStores{
 		Node: c.cfg.Node, NodeID: c.cfg.NodeID, Cluster: c.cfg.Cluster, ClusterID: c.front.Mux().ClusterID(), Version: c.cfg.Version, StartedAt: c.started,
@@ -59,7 +37,7 @@ func (c *Client) Stores() api.NodeStores {
 	return out
 }
 
-// Ready implements httpapi.ReadinessReporter.
+// Ready implements wiring.Client.
 func (c *Client) Ready() error {
 	if c.move != nil {
 		if forwards, err := c.move.Forwarding(); forwards {
@@ -76,8 +54,8 @@ func (c *Client) Ready() error {
 	return nil
 }
 
-// Gossip implements httpapi.Gossiper.
+// Gossip implements wiring.Client.
 func (c *Client) Gossip() *gossip.Pool { return c.front.Gossip() }
 
-// Host implements httpapi.Hoster.
-func (c *Client) Host() httpapi.Host { return frontend.Host("", 0, 0) }
+// Host implements wiring.Client.
+func (c *Client) Host() agenthttp.Host { return frontend.Host("", 0, 0) }

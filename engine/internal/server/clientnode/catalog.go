@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/operatorhttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
@@ -181,6 +181,6 @@ func (p *targetPolicy) update(ctx context.Context) error {
 	if err := resp.Decode(nil); err != nil && resp.Status != http.StatusNotFound {
 		return fmt.Errorf("no server is ready: %w", err)
 	}
-	p.last.Store(new(resp.Header.Get(httpapi.RefuseLinkLocalHeader) != ""))
+	p.last.Store(new(resp.Header.Get(operatorhttp.RefuseLinkLocalHeader) != ""))
 	return nil
 }

@@ -21,8 +21,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/forward"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -140,7 +140,7 @@ func (c *Client) start() error {
 	transport := relay.NewTransport(c.ctx, c.dial)
 	c.relay = &relay.Relay{
 		Context: c.ctx, Servers: c.servers.List, Window: c.cfg.RetryWindow, Number: c.number, Observe: c.access.observe, Logger: c.log.Named("relay"),
-		Traits: httpapi.Traits, Conns: transport, Metrics: telemetry.Process(),
+		Traits: routes.Traits, Conns: transport, Metrics: telemetry.Process(),
 	}
 	c.relay.Transport = &lineageTransport{Transport: transport, log: c.log, recovered: c.relay.Recheck}
 	c.servers.Relay, c.access.relay = c.relay, c.relay

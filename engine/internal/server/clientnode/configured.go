@@ -17,7 +17,7 @@ import (
 // A client node cannot change the cluster's ACL settings. If its acl block requires the default policy "deny" and the
 // cluster has another, it refuses requests.
 
-// Who implements httpapi.Access.
+// Who implements authz.Access.
 func (a *tokenCache) Who(ctx context.Context, secret string) (*acl.Identity, error) {
 	if a.owner != nil && secret != "" && a.owner(secret) {
 		return acl.Manager(acl.OwnerName), nil

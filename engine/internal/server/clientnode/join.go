@@ -20,12 +20,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// AwaitsJoin implements httpapi.Joiner.
+// AwaitsJoin implements wiring.Client.
 func (c *Client) AwaitsJoin() bool {
 	return c.cfg.Gossip.AwaitJoin && c.joined.Load() == nil && len(c.remembered()) == 0
 }
 
-// JoinCluster implements httpapi.Joiner. If the server has no cluster yet, the node joins as soon as it has one.
+// JoinCluster implements wiring.Client. If the server has no cluster yet, the node joins as soon as it has one.
 func (c *Client) JoinCluster(ctx context.Context, address string) error {
 	server, err := c.acceptableAt(ctx, address)
 	early := errors.Is(err, peernet.ErrNoCluster)

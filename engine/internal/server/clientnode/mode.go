@@ -106,7 +106,7 @@ func (a *tokenCache) assumesOff(ctx context.Context) (bool, error) {
 
 func (a *tokenCache) assumesOffLocked() bool { return a.mu.assumed && a.mu.mode == aclOff }
 
-// On implements httpapi.Access. While the node has to consult the servers, it reports that ACLs are on, and Who decides.
+// On implements authz.Access. While the node has to consult the servers, it reports that ACLs are on, and Who decides.
 func (a *tokenCache) On() (on, allows bool) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -114,10 +114,10 @@ func (a *tokenCache) On() (on, allows bool) {
 	return a.config.Deny || !off, !a.config.Deny && a.mu.mode != aclDeny
 }
 
-// Provisional implements authz.StartingAccess.
+// Provisional implements authz.Access.
 func (a *tokenCache) Provisional() bool { return !a.config.Deny && a.currentMode() == aclOff }
 
-// Uninformed implements authz.StartingAccess. It reports whether the mode is still an assumption.
+// Uninformed implements authz.Access. It reports whether the mode is still an assumption.
 func (a *tokenCache) Uninformed() bool {
 	a.mu.Lock()
 	defer a.mu.Unlock()

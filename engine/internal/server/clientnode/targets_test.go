@@ -7,7 +7,7 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/operatorhttp"
 )
 
 // readyResponse is a server's response to /_status/ready. Without a status, no server is reachable.
@@ -23,7 +23,7 @@ func (r readyResponse) RoundTrip(*http.Request) (*http.Response, error) {
 	}
 	resp := &http.Response{StatusCode: r.status, Header: http.Header{}, Body: http.NoBody}
 	if r.refuses {
-		resp.Header.Set(httpapi.RefuseLinkLocalHeader, "true")
+		resp.Header.Set(operatorhttp.RefuseLinkLocalHeader, "true")
 	}
 	return resp, nil
 }

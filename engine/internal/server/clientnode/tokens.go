@@ -26,7 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// tokenCache implements authz.NodeAccess for a client node: the servers resolve tokens, without a leader if they have lost it. Their
+// tokenCache implements authz.Access for a client node: the servers resolve tokens, without a leader if they have lost it. Their
 // responses are cached, and stay in use while no server is available. mode.go has the methods for the ACL mode.
 type tokenCache struct {
 	relay *relay.Relay
@@ -101,18 +101,18 @@ const (
 	maxConfirming = 8
 )
 
-// Settled implements httpapi.Access.
+// Settled implements authz.Access.
 func (a *tokenCache) Settled(context.Context) error { return nil }
 
-// Holder implements httpapi.Access. It knows no token, because only servers execute prepared queries.
+// Holder implements authz.Access. It knows no token, because only servers execute prepared queries.
 func (a *tokenCache) Holder(context.Context, string) (*acl.Identity, error) {
 	return nil, acl.ErrUnknown
 }
 
-// Again implements httpapi.Access.
+// Again implements authz.Access.
 func (a *tokenCache) Again() (uint64, func()) { return 0, func() {} }
 
-// AuthorizeNode implements authz.NodeAuthorizer. Only servers accept the writes of other nodes.
+// AuthorizeNode implements authz.Access. Only servers accept the writes of other nodes.
 func (a *tokenCache) AuthorizeNode(context.Context, string, string, kv.Catalog, []kv.TxnOp) error {
 	return acl.ErrDenied
 }

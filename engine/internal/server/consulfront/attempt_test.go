@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 )
 
@@ -23,7 +23,7 @@ func TestOnlyTheNodesRefusalsAreCounted(t *testing.T) {
 		screen := func(http.ResponseWriter, *http.Request) bool { return true }
 		identify := func(*http.Request, bool) (admission.Client, bool) { return admission.Client{}, false }
 		controller := admission.NewController(admission.Limits{}.WithDefaults(), time.Second, hclog.NewNullLogger())
-		handler := controller.Handler(m.front.Handler(http.HandlerFunc(refuse), screen), httpapi.Traits, identify)
+		handler := controller.Handler(m.front.Handler(http.HandlerFunc(refuse), screen), routes.Traits, identify)
 		write := func() call {
 			result := make(call, 1)
 			go func() {

@@ -19,7 +19,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -112,7 +112,7 @@ func withBothServers(t *testing.T, limits admission.Limits, test func(*testing.T
 				controller := admission.NewController(limits, time.Second, hclog.New(&hclog.LoggerOptions{Output: &s.log}))
 				s.ledger = controller.Ledger()
 				s.conns = newConnTable(controller, limits, 2)
-				standard := &http.Server{ReadHeaderTimeout: time.Minute, WriteTimeout: 40 * time.Second, MaxHeaderBytes: 64 << 10, Handler: controller.Handler(s, httpapi.Traits, identify)}
+				standard := &http.Server{ReadHeaderTimeout: time.Minute, WriteTimeout: 40 * time.Second, MaxHeaderBytes: 64 << 10, Handler: controller.Handler(s, routes.Traits, identify)}
 				standard.MaxHeaderValueCount = standard.MaxHeaderBytes // as in wiring.NewServer
 				s.conns.attach(standard, false)
 				var brief func(*http.Request) bool

@@ -12,8 +12,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
@@ -65,7 +65,7 @@ func (f *Frontend) joined() map[string]request.RemoteDatacenter {
 func (f *Frontend) newRelay(datacenter string, servers func() []string, transport http.RoundTripper) *relay.Relay {
 	return &relay.Relay{
 		Context: context.Background(), // every request and probe has a deadline
-		Servers: servers, Transport: transport, Window: f.opts.RetryWindow, Traits: httpapi.Traits,
+		Servers: servers, Transport: transport, Window: f.opts.RetryWindow, Traits: routes.Traits,
 		Logger: f.log.Named("relay").With("datacenter", datacenter),
 	}
 }

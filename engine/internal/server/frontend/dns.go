@@ -11,10 +11,10 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
@@ -27,14 +27,14 @@ type localNames struct {
 	f           *Frontend
 	replica     feature.Replica
 	closed      func() error
-	access      httpapi.Access
+	access      authz.Access
 	datacenters request.Datacenters
 	others      *prepared.Others
 }
 
 // LocalNames returns a source for DNS that reads the replica of the default partition. Queries fail while closed
 // returns an error.
-func (f *Frontend) LocalNames(r feature.Replica, closed func() error, access httpapi.Access, datacenters request.Datacenters) dnsserver.Source {
+func (f *Frontend) LocalNames(r feature.Replica, closed func() error, access authz.Access, datacenters request.Datacenters) dnsserver.Source {
 	return &localNames{f, r, closed, access, datacenters, prepared.NewOthers(datacenters)}
 }
 

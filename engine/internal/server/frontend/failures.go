@@ -7,8 +7,8 @@ import (
 	"net/http"
 	"sync"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
@@ -42,7 +42,7 @@ func countFailures(metrics *telemetry.Sink, next http.Handler) http.Handler {
 // status 503 too.
 func isFailure(status int, r *http.Request) bool {
 	if status == http.StatusServiceUnavailable {
-		return r.Context().Err() == nil && !httpapi.Traits(r.URL.Path).Has(routeattr.ReportsHealth)
+		return r.Context().Err() == nil && !routes.Traits(r.URL.Path).Has(routeattr.ReportsHealth)
 	}
 	return status >= http.StatusInternalServerError
 }
@@ -60,7 +60,7 @@ var statusWriters = sync.Pool{New: func() any { return new(statusWriter) }}
 
 // serveForStatus calls next, and returns the status that it has set, or 0.
 func serveForStatus(next http.Handler, w http.ResponseWriter, r *http.Request) int {
-	if !httpapi.Traits(r.URL.Path).Has(routeattr.Fast) {
+	if !routes.Traits(r.URL.Path).Has(routeattr.Fast) {
 		own := &statusWriter{ResponseWriter: w}
 		next.ServeHTTP(own, r)
 		return own.status

@@ -5,7 +5,7 @@
 // the listeners of the HTTP API with their connection limit and draining, DNS, gossip, and the relays to other
 // datacenters. It also holds the node's first failure, because that closes its sockets.
 //
-// It contains no routes (package httpapi) and does not know whether requests are served locally or relayed.
+// It contains no routes (package routes) and does not know whether requests are served locally or relayed.
 package frontend
 
 import (
@@ -23,11 +23,12 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/presented"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/diagnostics"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
@@ -84,7 +85,7 @@ type Options struct {
 	ListenDNS  func(address string) (net.Listener, error) // nil for UDP and TCP
 	Security   peernet.Security                           // nil without TLS
 
-	Restrictions   httpapi.Restrictions
+	Restrictions   authz.Restrictions
 	ConsulValues   bool // as in request.Node
 	MetricNames    telemetry.Names
 	MetricsTo      telemetry.Receivers
@@ -92,8 +93,8 @@ type Options struct {
 	// HostProblems returns the current problems of the process around the node, from memory. It may be nil.
 	HostProblems func() []api.Problem
 
-	// Times, Reload and Stop are as in httpapi.Config.
-	Times  httpapi.Times
+	// Times, Reload and Stop are as in wiring.Config.
+	Times  request.Times
 	Reload func(context.Context) error
 	Stop   func()
 	Logger hclog.Logger

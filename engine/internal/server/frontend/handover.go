@@ -12,9 +12,9 @@ import (
 
 	"golang.org/x/sync/semaphore"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
 )
@@ -115,7 +115,7 @@ func (h *handover) wrap(pending http.Handler, build func(wiring.Config) http.Han
 
 // admit reports whether the pending handlers serve a request immediately. The caller must then release its weight.
 func (h *handover) admit(r *http.Request) bool {
-	traits := httpapi.Traits(r.URL.Path)
+	traits := routes.Traits(r.URL.Path)
 	local := traits.Has(routeattr.Local) || traits.Has(routeattr.SetupReads) && r.Method == http.MethodGet
 	return local && h.pending.Err() == nil && h.writes.TryAcquire(weightOf(r))
 }

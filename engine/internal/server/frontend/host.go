@@ -8,13 +8,13 @@ import (
 	"runtime"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
 )
 
 // Host describes this machine, with a directory and the size of its disk.
-func Host(path string, total, free int64) httpapi.Host {
+func Host(path string, total, free int64) agenthttp.Host {
 	now := time.Now()
-	out := httpapi.Host{CollectionTime: now.UnixNano()}
+	out := agenthttp.Host{CollectionTime: now.UnixNano()}
 	record := func(err error) {
 		if err != nil {
 			out.Errors = append(out.Errors, err.Error())

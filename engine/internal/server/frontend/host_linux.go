@@ -9,11 +9,11 @@ import (
 	"github.com/prometheus/procfs"
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
 )
 
 // describeSystem fills in the memory, the processors and the kernel, and passes every error to record.
-func describeSystem(out *httpapi.Host, now time.Time, record func(error)) {
+func describeSystem(out *agenthttp.Host, now time.Time, record func(error)) {
 	proc, err := procfs.NewDefaultFS()
 	record(err)
 	if err == nil {
@@ -32,7 +32,7 @@ func describeSystem(out *httpapi.Host, now time.Time, record func(error)) {
 		record(err)
 		for i := range cpus {
 			c := &cpus[i]
-			out.CPU = append(out.CPU, httpapi.CPU{CPU: c.Processor, VendorID: c.VendorID, ModelName: c.ModelName, Cores: c.CPUCores, MHz: c.CPUMHz})
+			out.CPU = append(out.CPU, agenthttp.CPU{CPU: c.Processor, VendorID: c.VendorID, ModelName: c.ModelName, Cores: c.CPUCores, MHz: c.CPUMHz})
 		}
 		stat, err := proc.Stat()
 		record(err)

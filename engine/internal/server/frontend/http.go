@@ -13,7 +13,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/fastpath"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
@@ -85,9 +86,9 @@ func (f *Frontend) withCommon(cfg wiring.Config, anyHost bool) wiring.Config {
 	cfg.Logger, cfg.Metrics, cfg.Prometheus = f.log.Named("http"), metrics.JSONWith(o.MetricNames), metrics.PrometheusWith(o.MetricNames)
 	cfg.Datacenter, cfg.Times, cfg.Reload, cfg.Stop, cfg.Stopping = o.Datacenter, o.Times, o.Reload, o.Stop, f.Draining().Done()
 	cfg.Restrictions = o.Restrictions
-	cfg.Addresses = httpapi.Addresses{Server: o.AdvertiseAddress, DNS: o.DNSAddress, Domain: o.Domain}
+	cfg.Addresses = agenthttp.Addresses{Server: o.AdvertiseAddress, DNS: o.DNSAddress, Domain: o.Domain}
 	_, cfg.GossipPort, _ = net.SplitHostPort(o.Listeners.Gossip) // empty without that listener
-	cfg.Hosts = append(httpapi.LoopbackNames(), o.HTTPHosts...)
+	cfg.Hosts = append(loopbackNames(), o.HTTPHosts...)
 	if anyHost {
 		cfg.Hosts = []string{"*"} // either TLS proves to the client that the name is this node's, or no browser can reach the listener
 	}
@@ -123,7 +124,7 @@ func withFastPath(cfg *Options, s *http.Server) *fastpath.Server {
 	if cfg.DisableFastPath {
 		return fastpath.New(s, nil) // only for the State and the Account of its connections
 	}
-	return fastpath.New(s, httpapi.Brief)
+	return fastpath.New(s, routes.Brief)
 }
 
 // drainTime is how long requests in flight have to complete.

@@ -8,8 +8,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
@@ -35,7 +35,7 @@ var kindNames = [...]string{
 func kindOf(r *http.Request) requestKind {
 	read, query := r.Method == http.MethodGet, r.URL.RawQuery
 	has := func(name string) bool { return strings.HasPrefix(query, name[1:]) || strings.Contains(query, name) }
-	switch traits := httpapi.Traits(r.URL.Path); {
+	switch traits := routes.Traits(r.URL.Path); {
 	case read && (has("&index=") || has("&hash=") || has("&since=") && has("&wait=")):
 		return blockingQuery
 	case traits.Has(routeattr.KV) && read:

@@ -11,9 +11,9 @@ import (
 	"net/netip"
 	"net/url"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/httpapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
@@ -87,14 +87,14 @@ func (f *Frontend) ServeRelayed(cfg wiring.Config, views *publisher.Publisher, l
 			return
 		}
 		telemetry.Process().ConsulCount("rpc.request", 1)
-		origin := &httpapi.Origin{Node: peernet.Caller(r.Context()), Own: r.Header.Get(OwnHeader) != "", Write: parseWriteNumber(r.Header.Get(WriteHeader))}
+		origin := &request.Origin{Node: peernet.Caller(r.Context()), Own: r.Header.Get(OwnHeader) != "", Write: parseWriteNumber(r.Header.Get(WriteHeader))}
 		if origin.Own {
 			w.Header().Set(EnforcementHeader, string(enforcement()))
 		}
 		if origin.Own && r.URL.Path == "/v1/catalog/deregister" { // the only write that a node makes for a client, who cannot be verified
 			r = r.WithContext(contract.WithRequester(r.Context(), parseOwnValue(r.Header.Get(OwnHeader))))
 		}
-		api.ServeHTTP(w, httpapi.From(relay.Accept(w, r), origin))
+		api.ServeHTTP(w, request.From(relay.Accept(w, r), origin))
 	})
 	s.Handler = f.withStreams(s, relayed)
 	ln := peernet.NewListener(f.mux.Addr())

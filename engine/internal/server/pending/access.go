@@ -14,7 +14,7 @@ import (
 
 var errNoTokens = fmt.Errorf("%w: it has not joined a cluster yet, so it accepts no ACL token but acl.tokens.agent_recovery", contract.ErrNotReady)
 
-// Access implements authz.NodeAccess from the server's configuration alone.
+// Access implements authz.Access from the server's configuration alone.
 type Access struct {
 	Node   string
 	Config acl.Config
@@ -41,10 +41,10 @@ func (a *Access) Who(_ context.Context, secret string) (*acl.Identity, error) {
 	return nil, errNoTokens
 }
 
-// Uninformed implements authz.StartingAccess. The server checks its registrations again once it has caught up with its cluster.
+// Uninformed implements authz.Access. The server checks its registrations again once it has caught up with its cluster.
 func (*Access) Uninformed() bool { return true }
 
-// Provisional implements authz.StartingAccess.
+// Provisional implements authz.Access.
 func (*Access) Provisional() bool { return true }
 
 // Settled implements authz.Access. Nothing waits, because the backend has no data to protect.
@@ -56,7 +56,7 @@ func (*Access) Holder(context.Context, string) (*acl.Identity, error) { return n
 // Again implements authz.Access.
 func (*Access) Again() (number uint64, forget func()) { return 0, func() {} }
 
-// Expire implements authz.CachingAccess.
+// Expire implements authz.Access.
 func (*Access) Expire(string) {}
 
 // Exists implements authz.TokenVerifier.
@@ -65,7 +65,7 @@ func (*Access) Exists(context.Context, string) bool { return false }
 // Accessor implements authz.TokenVerifier.
 func (*Access) Accessor(string) string { return "" }
 
-// AuthorizeNode implements authz.NodeAuthorizer.
+// AuthorizeNode implements authz.Access.
 func (*Access) AuthorizeNode(context.Context, string, string, kv.Catalog, []kv.TxnOp) error {
 	return contract.ErrNoLeader
 }

@@ -19,7 +19,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/operatorhttp"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/timeline"
@@ -49,7 +48,7 @@ type Server struct {
 // Backend returns the server's backend.
 func (s *Server) Backend() wiring.Backend {
 	b := backend{s}
-	return wiring.Partial(b, b, request.Migrations|request.Timeline)
+	return wiring.ForPending(b, b)
 }
 
 // backend implements wiring.Server and agenthttp.Joiner.

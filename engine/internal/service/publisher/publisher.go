@@ -53,7 +53,7 @@ type Replica interface {
 	Keyspace(ctx context.Context, prefix string, c contract.Consistency, maxLag time.Duration) (kv.Keyspace, contract.Meta, error)
 }
 
-// Access is the part of httpapi.Access that resolves tokens from the local state.
+// Access is the part of authz.Access that resolves tokens from the local state.
 type Access interface {
 	On() (on, allows bool)
 	Holder(ctx context.Context, hash string) (*acl.Identity, error)
