@@ -288,7 +288,7 @@ func (r *Result) Refused() error {
 func (m *StateMachine) Changes(c *Command) bool {
 	t := begin(m.state.Load())
 	was := t.news().changed
-	_, ok := t.attempt(c.Value, nil)
+	_, ok := t.attempt(c.Value)
 	return !ok || t.news().changed != was
 }
 

@@ -4,20 +4,14 @@
 package kv
 
 import (
-	"bytes"
 	"fmt"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // The format levels, which package formatlevel defines and describes. A new level needs no constant here.
 const (
 	FirstLevel = formatlevel.V1
-	// MaxLevel was the newest level before level 6.
-	//
-	// Deprecated: Use LatestLevel. The value of a released constant cannot change.
-	MaxLevel = formatlevel.V5
 
 	loadLevel    = formatlevel.V2
 	sessionLevel = formatlevel.V3
@@ -87,30 +81,6 @@ func (t *txn) raise(f *frame, _ *Result) {
 	if t.level >= sessionLevel {
 		t.index = max(t.index, 1) // clients block on index 1 for the first key, so no key may have it
 	}
-}
-
-// OpOfRow returns an operation whose level is the one that introduced the table of a row from ExportedReader.
-func OpOfRow(e *Entry) Op {
-	if len(e.Value) == 0 || tableID(e.Value[0]) == noTable {
-		return OpSession
-	}
-	if id := tableID(e.Value[0]); id.exported() {
-		return tableDefs[id].since
-	}
-	return OpObjects // OpLoad rejects the row
-}
-
-// LevelOfRow returns the lowest level at which a row from ExportedReader may be written.
-func LevelOfRow(e *Entry) uint64 {
-	if t, _, one, err := readRow(&wire.Reader{Rest: e.Value}); err == nil && t == tableACL {
-		switch o := rowOf(t, one); {
-		case bytes.Contains(o.json, []byte(`"TemplatedPolicies":[`)): // in a JSON string, the quotes would be escaped
-			return Level11
-		case len(o.session) > 0:
-			return Level7
-		}
-	}
-	return OpOfRow(e).Level()
 }
 
 // Level returns the partition's level.

@@ -279,17 +279,6 @@ func (t *txn) keepBootstrap(old *state, index uint64) {
 	}
 }
 
-// ExportBootstrap returns the bootstrap record encoded for OpLoad, or nil if the ACL system was
-// never bootstrapped. Below level 6 OpSwitch drops the record unless the load contains it.
-func (m *StateMachine) ExportBootstrap() []byte {
-	name := []byte(BootstrapName)
-	r := m.state.Load().tables[tableACL].get(name)
-	if r == nil {
-		return nil
-	}
-	return wire.AppendString(nil, btree.Item{Value: appendRow(nil, tableACL, name, r)}.Append(nil))
-}
-
 // ACLObjectOf returns the name and JSON of the ACL object in a row from ExportedReader. ok is false for any other row.
 func ACLObjectOf(row *Entry) (o Object, ok bool) {
 	t, name, one, err := readRow(&wire.Reader{Rest: row.Value})
@@ -297,13 +286,4 @@ func ACLObjectOf(row *Entry) (o Object, ok bool) {
 		return Object{}, false
 	}
 	return Object{Name: string(name), JSON: rowOf(t, one).json}, true
-}
-
-// IsBootstrap reports whether an entry returned by ExportedReader is the bootstrap record.
-func IsBootstrap(e *Entry) bool {
-	if e.Key != "" {
-		return false
-	}
-	t, name, _, err := readRow(&wire.Reader{Rest: e.Value})
-	return err == nil && t == tableACL && string(name) == BootstrapName
 }

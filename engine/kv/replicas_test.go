@@ -86,7 +86,6 @@ func TestReplicasAreByteEqual(t *testing.T) {
 		c := randomCommand(t, r, leader)
 		c.ID = ID{Origin: 1, Seq: step + 1, Floor: step}
 		if c.HasTxn() {
-			leader.TryLocks(c.Value, func([]byte) string { return "" })
 			leader.Changes(&c)
 		}
 		entry := []Command{c, randomCommand(t, r, leader), c}[:1+r.IntN(3)]

@@ -229,7 +229,7 @@ func (c *Command) validateOps(limit int) error {
 // transact applies a transaction atomically, at a single index. The encoded TxnResult is returned in res.Message.
 func (t *txn) transact(f *frame, res *Result) {
 	t.seconds = f.flags
-	done, ok := t.attempt(f.value, nil)
+	done, ok := t.attempt(f.value)
 	res.OK = ok
 	if f.op == OpTxn || len(done.Entries)+len(done.Errors) > 0 {
 		res.Message = string(AppendTxnResult(nil, &done))
@@ -251,10 +251,9 @@ func (o Op) lastVerb() Verb {
 func (o Op) hasTxn() bool { return o == OpTxn || o == OpCatalog || o == OpObjects }
 
 // attempt applies the operations to a copy of t, and adopts the copy if all succeed. Each operation sees the effects of
-// the earlier ones. All are tried, so that every error is reported. If refuses is not nil, it returns the reason why a
-// key cannot be locked now, or "".
-func (t *txn) attempt(ops []byte, refuses func(key []byte) string) (TxnResult, bool) {
-	return t.execute(ops, txnRun{refuses: refuses, left: MaxTxnAnswer, skips: t.level >= Level10})
+// the earlier ones. All are tried, so that every error is reported.
+func (t *txn) attempt(ops []byte) (TxnResult, bool) {
+	return t.execute(ops, txnRun{left: MaxTxnAnswer, skips: t.level >= Level10})
 }
 
 // execute implements attempt, with the options in run.
@@ -294,7 +293,6 @@ func (t *txn) copy() *txn {
 // A txnRun executes the operations of one transaction.
 type txnRun struct {
 	t       *txn
-	refuses func(key []byte) string
 	left    int  // remaining bytes that reads may return
 	skips   bool // VerbGetTree obeys TxnOp.Skip
 	result  TxnResult
@@ -319,11 +317,6 @@ func (r *txnRun) do(o *txnOp) (why string) {
 	case VerbLock:
 		if t.delayed(o.key) {
 			return fmt.Sprintf("failed to lock key %q due to lock delay", o.key)
-		}
-		if r.refuses != nil {
-			if why := r.refuses(o.key); why != "" {
-				return fmt.Sprintf("failed to lock key %q %s", o.key, why)
-			}
 		}
 		ok, why := t.lock(o.key, o.value, o.flags, o.session)
 		if why != "" {
@@ -422,25 +415,6 @@ func (v *state) readTxn(q Query) Answer {
 	t := begin(v)
 	done, ok := t.execute([]byte(q.Key), txnRun{left: MaxTxnAnswer, skips: true})
 	return Answer{Found: ok, Index: v.lastChange(), Entries: []Entry{{Value: AppendTxnResult(nil, &done)}}}
-}
-
-// TryLocks evaluates a transaction against the current state without applying it. refuses returns the reason why a key
-// cannot be locked, or "". If the transaction fails because of such a key, TryLocks returns its result and true.
-func (m *StateMachine) TryLocks(ops []byte, refuses func(key []byte) string) (Result, bool) {
-	if all, err := decodeTxn(ops, maxVerb); err != nil || !slices.ContainsFunc(all, func(o txnOp) bool { return o.verb == VerbLock }) {
-		return Result{}, false
-	}
-	refused := false
-	v := m.state.Load()
-	done, ok := begin(v).attempt(ops, func(key []byte) string {
-		why := refuses(key)
-		refused = refused || why != ""
-		return why
-	})
-	if ok || !refused {
-		return Result{}, false
-	}
-	return Result{Index: v.index, Message: string(AppendTxnResult(nil, &done))}, true
 }
 
 // AppendTxnResult appends a result's encoding:

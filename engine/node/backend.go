@@ -86,7 +86,7 @@ func (n *Node) Catalog(ctx context.Context, partition string, c contract.Consist
 	if err != nil {
 		return kv.Catalog{}, contract.Meta{}, err
 	}
-	return p.catalog.Read(ctx, c)
+	return p.Catalog(ctx, c)
 }
 
 // Changed implements wiring.Server. Clients wait for the state machine of the node that they contacted, so an election
@@ -100,9 +100,6 @@ func (n *Node) Changed(ctx context.Context, partition string, q kv.Query, after 
 	defer cancel()
 	defer context.AfterFunc(n.front.Draining(), cancel)()
 	defer p.AfterOutOfService(cancel)()
-	if q.Kind.Op() == kv.OpCatalog {
-		return p.catalog.Wait(ctx, q, after)
-	}
 	return p.State().Wait(ctx, q, after)
 }
 

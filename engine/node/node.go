@@ -256,6 +256,11 @@ func (n *Node) prepare(ctx context.Context, clock *stores.Deadline) error {
 	if err := n.front.CheckPorts(); err != nil {
 		return err
 	}
+	if n.stores.BelowFloor() {
+		if err := clock.Extend(askTimeout, func() error { return n.refuseOlderServers(ctx) }); err != nil {
+			return err
+		}
+	}
 	if !n.cfg.locatesServers() { // the other servers refuse a copy while the original responds at its configured address
 		return nil
 	}
@@ -266,7 +271,7 @@ const (
 	// startLeaderTimeout caps how long the API stays closed without a leader: status must be available in an outage.
 	startLeaderTimeout = 5 * time.Second
 	// startCatchUpTimeout is how long the API stays closed while the node catches up. It exceeds raft's longest
-	// replication backoff, which leaders of older versions do not cut short.
+	// replication backoff.
 	startCatchUpTimeout = 12 * time.Second
 )
 

@@ -39,7 +39,6 @@ type partition struct {
 	placer    *live.Placer
 	hashes    *statehash.Checker
 	sessions  *session.Manager
-	catalog   *catalog.Registrar
 	integrity *repair.Repairer
 	history   *history.Keeper
 
@@ -172,8 +171,8 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *
 	r.Use(n.timeline.Hooks(log.Partition))
 	p.sessions = session.New(r, r.Logger())
 	r.Use(p.sessions.Hooks())
-	p.catalog = catalog.NewRegistrar(r, catalog.Options{Datacenter: cfg.datacenter(), Servers: p.members, Gossip: n.Gossip, Logger: r.Logger()})
-	r.Use(p.catalog.Hooks())
+	registrar := catalog.NewRegistrar(r, catalog.Options{Datacenter: cfg.datacenter(), Servers: p.members, Gossip: n.Gossip, Logger: r.Logger()})
+	r.Use(registrar.Hooks())
 	p.history = history.New(r, history.Options{
 		Partition: log.Partition, Partitions: len(cfg.Stores), Default: cmp.Or(o.Default, r), Changed: &n.settingsChanged, Usage: n.quota.Usage, Spare: r.DiskSpare,
 		Capacity: r.DiskCapacity, TimeOfDay: cfg.TimeOfDay,

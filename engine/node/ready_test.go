@@ -124,26 +124,6 @@ func TestRestartedServerResolvesNoEmptyCatalog(t *testing.T) {
 	}
 }
 
-// A follower that is in contact with its leader but cannot apply the log must not mistake its own format level for the
-// cluster's.
-func TestLaggingServerUsesLeadersLevel(t *testing.T) {
-	inVirtualTime(t, func(t *testing.T) {
-		c := cluster.New(t, cluster.Options{Unused: true, Absent: "c", Configure: func(cfg *node.Config) {
-			cfg.RetryWindow, cfg.Timing = 2*time.Second, node.Timing{}
-		}})
-		leader := c.Node(c.Leader("default"))
-		n := c.Start("c")
-		awaitResponses(t, n, "", "200", "GET /_status/ready")
-		acquire := "PUT /v1/kv/lock?acquire=" + appSecret
-		awaitResponses(t, n, "", "409", acquire)
-		c.Data("c").Freeze()
-		awaitResponses(t, leader, "", "200", "PUT /v1/operator/level", registerOrders)
-		expectResponses(t, n, "", "503", "GET /v1/health/service/orders?consistent", "GET /v1/catalog/services", "GET /v1/query", "GET /v1/snapshot")
-		expectResponses(t, n, "", "200", "GET /v1/session/list", `PUT /v1/txn [{"KV":{"Verb":"set","Key":"k"}}]`)
-		expectResponses(t, n, "", "500 invalid session", acquire)
-	})
-}
-
 func TestRestartedServerKeepsACLs(t *testing.T) {
 	for _, snapshot := range []string{"before ACLs", "before ACLs, no cache", "before the deletion", "current"} {
 		t.Run(snapshot, func(t *testing.T) {

@@ -253,12 +253,9 @@ func TestNoFalseDivergence(t *testing.T) {
 		}
 		write("first")
 		c.apply("a", kv.Command{Op: kv.OpDeleteTree, Key: "state/1"})
-		c.awaitLevel("a", kv.FirstLevel)
 		c.Start("c")
 		c.awaitEqualHashes() // with the default settings
 
-		Eventually(t, "the level raise", func() error { return c.Node("a").RaiseLevel(t.Context(), "default") })
-		c.awaitLevel("a", kv.LatestLevel())
 		c.hashEvery("1ms")
 		archive := mustSave(t, c, "a")
 		c.Stop("b")

@@ -4,13 +4,11 @@
 package cluster
 
 import (
-	"errors"
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -41,32 +39,17 @@ func TestNewLevel(t *testing.T) {
 	})
 }
 
-// The level is not raised while a server is unresponsive, because that server may run an older version that cannot read
-// newer formats.
-func TestRaiseLevel(t *testing.T) {
+// Two servers that bootstrap without the third do not know which levels it supports. Their leader raises the level before it
+// serves, without waiting for that server.
+func TestLateServerCostsNoLevel(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Unused: true, Absent: "c"}) // Unused lets a and b bootstrap without c
-		c.Put("a", "k", "v")
-		c.awaitLevel("a", kv.FirstLevel)
-		follower := c.Follower("default")
-		err := c.Node(follower).RaiseLevel(t.Context(), "default")
-		if !errors.Is(err, node.ErrRefused) || !strings.Contains(err.Error(), "c does not respond") {
-			t.Errorf("raising the level with an unresponsive server: %v", err)
-		}
-		if l, err := c.Node(follower).Level(t.Context(), "default"); err != nil || l.Level != kv.FirstLevel || l.Known != 0 || l.Servers["a"] != kv.LatestLevel() {
-			t.Errorf("%+v, %v", l, err)
-		}
+		c := New(t, Options{Unused: true, Absent: "c"})
+		c.apply(c.Follower("default"), kv.NewSession(&kv.Session{ID: "11111111-2222-3333-4444-555555555555"}))
+		c.awaitLevel("a", formatlevel.Floor)
+		c.awaitKVHistory() // a default of new clusters
 		c.Start("c")
-		Eventually(t, "the level to be raised through a follower", func() error { return c.Node(follower).RaiseLevel(t.Context(), "default") })
-		for _, name := range c.Names() {
-			c.awaitLevel(name, kv.LatestLevel())
-		}
-		if err := c.Node("a").RaiseLevel(t.Context(), "default"); err != nil {
-			t.Errorf("raising the level again: %v", err)
-		}
-		c.Stop("b") // the level is in its log
-		c.Start("b")
-		c.awaitLevel("b", kv.LatestLevel())
+		c.awaitLevel("c", formatlevel.Floor)
+		c.awaitEqualHashes()
 	})
 }

@@ -16,7 +16,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
 // A prepared query that is executed through a client node sorts results by distance from that node, whichever server
@@ -65,19 +64,4 @@ func TestQueryOfClientNode(t *testing.T) {
 	if m, _, err := (&dns.Client{Timeout: waitTimeout}).Exchange(new(dns.Msg).SetQuestion("none.query.consul.", dns.TypeA), address); err != nil || m.Rcode != dns.RcodeNameError {
 		t.Errorf("%v, %v", m, err)
 	}
-}
-
-// Until the cluster's level supports prepared queries, requests for them fail with instructions for raising the level.
-func TestQueryBelowItsLevel(t *testing.T) {
-	t.Parallel()
-	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Unused: true, Absent: "c"})
-		c.Leader("default")
-		for _, r := range []struct{ method, path string }{{http.MethodGet, ""}, {http.MethodPost, ""}, {http.MethodGet, "/q/execute"}, {http.MethodPut, "/q"}, {http.MethodDelete, "/q"}} {
-			status, text := c.request(c.Node("a"), r.method, "/v1/query"+r.path, `{"Name": "q", "Service": {"Service": "db"}}`)
-			if status != http.StatusConflict || !strings.Contains(text, "requires level 5: once all servers are upgraded, run `holdfast operator level -raise`") {
-				t.Errorf("%s %s: %d %s", r.method, r.path, status, text)
-			}
-		}
-	})
 }

@@ -272,7 +272,6 @@ func (es *engines) upgrade(ctx context.Context) {
 		e.install("")
 	}
 	es.raiseLevel()
-	es.load.Load().LevelRaised()
 	es.Count("upgrades from the release")
 	if ctx.Err() == nil {
 		es.Count("upgrades completed during faults")

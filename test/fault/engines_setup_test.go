@@ -156,16 +156,6 @@ func (es *engines) set(name, value string) {
 	})
 }
 
-// hasOldLevel reports whether an upgrade will raise the format level. Not every release adds one.
-func (es *engines) hasOldLevel() (old bool) {
-	es.awaitPartitions("the format level is known", processWriteTime, func(ctx context.Context, partition string) error {
-		level, err := es.all[0].api.Level(ctx, partition)
-		old = old || (err == nil && level.Level < kv.LatestLevel())
-		return err
-	})
-	return old
-}
-
 // raiseLevel raises the format level to the latest, and has the servers compare their state often.
 func (es *engines) raiseLevel() {
 	es.awaitPartitions("the format level is current", processConvergeTime, func(ctx context.Context, partition string) error {

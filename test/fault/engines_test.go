@@ -218,8 +218,7 @@ func (es *engines) runHistory(seed uint64) {
 	es.awaitWrites(name)
 	load := workload.Start(workload.Config{
 		Seed: seed, Prefix: name + "/", Began: es.Began, Duration: realTime, Nodes: es.endpoints, Partitions: es.partitions, Token: managementToken,
-		OldLevel: es.hasOldLevel(),
-		Think:    realThinkTime, Slack: 30 * time.Second, Note: es.Note, Fail: es.Fail, Count: es.Count,
+		Think: realThinkTime, Slack: 30 * time.Second, Note: es.Note, Fail: es.Fail, Count: es.Count,
 	})
 	es.load.Store(load)
 	if *onlyPhase == "" || *onlyPhase == "random" || es.released != "" {

@@ -149,10 +149,6 @@ func (c *cluster) enableACLs(ctx context.Context) error {
 		return err
 	}
 	defer owner.Close()
-	// A new cluster starts at the first level if its leader bootstrapped without knowing the others' levels.
-	if err := retry(ctx, startTimeout, pollInterval, func() error { return owner.RaiseLevel(ctx, "default") }); err != nil {
-		return err
-	}
 	if err := owner.SetSettings(ctx, map[string]*string{"acl.enabled": new("true"), "acl.default_policy": new("deny")}); err != nil {
 		return err
 	}

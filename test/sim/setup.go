@@ -61,14 +61,7 @@ func (w *world) issueCertificate(ca *pki.CA, name string) (node.Security, error)
 // setUp waits for the new cluster and applies the settings of its configuration.
 func (w *world) setUp() {
 	w.awaitWrites(w.nodes())
-	first := w.all[0].api
 	set := func(name, value string) { w.set(name, value, w.members()) }
-	w.await("the format level is current", w.progressTime(), func(ctx context.Context) (err error) {
-		for _, p := range w.config.Partitions() {
-			err = errors.Join(err, first.RaiseLevel(ctx, p))
-		}
-		return err
-	})
 	if w.config.NoSettings {
 		return
 	}

@@ -98,7 +98,7 @@ func revocation(ctx context.Context, c *api.Client, name string, out io.Writer) 
 		Question: command.Question{Effects: []string{effect}, Text: "Revoke it?"},
 		Apply: func(ctx context.Context) error {
 			if err := c.SetSettings(ctx, map[string]*string{name: new("true")}); err != nil {
-				return fmt.Errorf("revoking, which needs level 10 (see holdfast operator level): %w", err)
+				return fmt.Errorf("revoking: %w", err)
 			}
 			fmt.Fprintf(out, "Success! Revoked: %s\n", name)
 			return nil

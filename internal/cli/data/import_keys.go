@@ -98,7 +98,7 @@ func (i *importer) write(ctx context.Context, batch []api.TxnOp) error {
 			}
 			return err
 		}
-		i.single.Store(true) // the cluster's level predates transactions, or its limits.txn_max_req_len is low
+		i.single.Store(true) // the cluster's limits.txn_max_req_len is low
 	}
 	for _, op := range batch {
 		w := api.Write{Flags: op.Flags, Partition: i.partition}
@@ -131,7 +131,7 @@ func hasStatus(err error, codes ...int) bool {
 }
 
 // checkValueSize returns an error if the cluster would refuse the largest value of an import. The limit depends on the
-// configuration and the format level, which a token may not be able to read. So the value is sent with a condition that
+// configuration, which a token may not be able to read. So the value is sent with a condition that
 // never holds.
 func checkValueSize(ctx context.Context, c *api.Client, partition string, largest consuldata.Entry) error {
 	if len(largest.Value) == 0 {
@@ -141,7 +141,7 @@ func checkValueSize(ctx context.Context, c *api.Client, partition string, larges
 	switch {
 	case hasStatus(err, http.StatusRequestEntityTooLarge), hasStatus(err, http.StatusBadRequest) && len(largest.Value) > kv.MaxValueBytes:
 		return &agentapi.Error{What: "nothing was imported", Why: fmt.Sprintf("the cluster refuses the largest value, which has %d bytes: %v", len(largest.Value), err),
-			Next: "Remove the key from the file, or raise limits.kv_max_value_size. Values above 512 KiB also need format level 11.", Err: err}
+			Next: "Remove the key from the file, or raise limits.kv_max_value_size.", Err: err}
 	case err != nil && !hasStatus(err, http.StatusInsufficientStorage): // the import as a whole may add nothing
 		return fmt.Errorf("nothing was imported: %w", err)
 	}

@@ -11,11 +11,11 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
@@ -46,7 +46,7 @@ func (o *importFile) connectTables(ctx context.Context, file io.ReadSeeker, cont
 			why = "the cluster runs an older version"
 		case err != nil:
 			return nil, err
-		case t.to.Level >= kv.Level7:
+		case t.to.Level >= formatlevel.Floor:
 			return t, nil
 		default:
 			t.done()

@@ -33,7 +33,7 @@ The values come from the history of keys. That restore is atomic, and is refused
 covers all the keys. It requires operator read permission, and write permission on the keys.
 
 For older times, -from-snapshot reads a file, and -from-backup the last scheduled backup before -at.
-Without operator read permission or format level 16, these write in transactions of up to 128 keys,
+Without operator read permission, these write in transactions of up to 128 keys,
 and say how far they got if one fails.
 
   $ holdfast kv restore config/ -at 10m
@@ -167,9 +167,6 @@ func (o *restoreOptions) finish(ctx context.Context, c *api.Client, source resto
 		done, err := o.confirmAndRestore(ctx, c, source, diff)
 		if err != nil {
 			return err
-		}
-		if done.Change.IsZero() { // below level 16, a follower that is still applying the restore cannot tell
-			done.Final = done.Final || diff.Final
 		}
 		report.Result = &done
 	}

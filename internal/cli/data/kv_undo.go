@@ -30,7 +30,7 @@ part of the token's run of changes, the diff says so, with the command for all o
 If the history lacks some earlier values, -from-snapshot or -from-backup supplies them, as they were
 at the time of that backup.
 
-It requires operator read permission, write permission on the keys, and format level 16.
+It requires operator read permission, and write permission on the keys.
 
   $ holdfast kv undo 4711
   $ holdfast kv undo 4711-4750 -prefix config/

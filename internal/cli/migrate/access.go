@@ -33,7 +33,6 @@ func widerSettings(from, to *Info) (all []Widening) {
 	if to.ACL.WeakerThan(from.ACL) {
 		all = append(all, widerMode(from, to))
 	}
-	needsUpgrade := to.Level < kv.Level9
 	for _, s := range []struct {
 		name, effect string
 		from, to     bool
@@ -48,8 +47,6 @@ func widerSettings(from, to *Info) (all []Widening) {
 		fix := fmt.Sprintf("Run `holdfast settings set %s true`.", s.name)
 		if to.Product == Consul {
 			fix = configureConsul(s.name + " = true")
-		} else if needsUpgrade {
-			fix, needsUpgrade = "Upgrade all servers, and run `holdfast operator level -raise`. "+fix, false
 		}
 		all = append(all, Widening{s.name, "it is disabled in the target, so " + s.effect, fix})
 	}

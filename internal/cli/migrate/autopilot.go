@@ -16,21 +16,18 @@ import (
 
 // autopilotChanges returns the settings that give Holdfast the autopilot configuration of Consul. A setting that an operator
 // has set explicitly is kept, and so is one for which Consul's value is not valid. kept describes those.
-func autopilotChanges(from api.Autopilot, to api.Settings, level uint64) (changes map[string]*string, kept []string) {
+func autopilotChanges(from api.Autopilot, to api.Settings) (changes map[string]*string, kept []string) {
 	changes = map[string]*string{}
-	for _, s := range []struct {
-		name, value string
-		level       uint64
-	}{
-		{kv.SettingCleanupDeadServers, strconv.FormatBool(from.CleanupDeadServers), kv.Level7},
-		{kv.SettingLastContactThreshold, from.LastContactThreshold, kv.Level11},
-		{kv.SettingMaxTrailingLogs, strconv.FormatUint(from.MaxTrailingLogs, 10), kv.Level11},
-		{kv.SettingStabilizationTime, from.ServerStabilizationTime, kv.Level7},
+	for _, s := range []struct{ name, value string }{
+		{kv.SettingCleanupDeadServers, strconv.FormatBool(from.CleanupDeadServers)},
+		{kv.SettingLastContactThreshold, from.LastContactThreshold},
+		{kv.SettingMaxTrailingLogs, strconv.FormatUint(from.MaxTrailingLogs, 10)},
+		{kv.SettingStabilizationTime, from.ServerStabilizationTime},
 	} {
 		if to.Settings[s.name] == s.value {
 			continue
 		}
-		if _, err := kv.ParseSetting(s.name, s.value); err != nil || level < s.level || slices.Contains(to.Set, s.name) {
+		if _, err := kv.ParseSetting(s.name, s.value); err != nil || slices.Contains(to.Set, s.name) {
 			kept = append(kept, fmt.Sprintf("%s is %s in Consul, and is not copied: `holdfast settings get` shows the value in Holdfast.", s.name, s.value))
 			continue
 		}
@@ -66,7 +63,7 @@ func (r *runner) copyAutopilot(ctx context.Context) {
 		_, err = target.get(ctx, settingsPath, &to)
 	}
 	if err == nil {
-		changes, kept := autopilotChanges(from, to, r.to.Level)
+		changes, kept := autopilotChanges(from, to)
 		r.report.Warnings = append(r.report.Warnings, kept...)
 		if len(changes) > 0 && !r.DryRun {
 			r.progress("Copying the autopilot configuration")

@@ -17,17 +17,15 @@ import (
 func TestAutopilotChanges(t *testing.T) {
 	from := api.Autopilot{LastContactThreshold: "200ms", MaxTrailingLogs: 250, ServerStabilizationTime: "10s"}
 	for _, tc := range []struct {
-		name  string
-		set   []string
-		level uint64
-		want  map[string]*string
-		kept  int
+		name string
+		set  []string
+		want map[string]*string
+		kept int
 	}{
-		{"a new cluster", nil, kv.Level11, map[string]*string{kv.SettingCleanupDeadServers: new("false"), kv.SettingLastContactThreshold: new("200ms"), kv.SettingMaxTrailingLogs: new("250")}, 0},
-		{"explicit settings", []string{kv.SettingCleanupDeadServers, kv.SettingMaxTrailingLogs}, kv.Level11, map[string]*string{kv.SettingLastContactThreshold: new("200ms")}, 2},
-		{"a lower level", nil, kv.Level10, map[string]*string{kv.SettingCleanupDeadServers: new("false")}, 2},
+		{"a new cluster", nil, map[string]*string{kv.SettingCleanupDeadServers: new("false"), kv.SettingLastContactThreshold: new("200ms"), kv.SettingMaxTrailingLogs: new("250")}, 0},
+		{"explicit settings", []string{kv.SettingCleanupDeadServers, kv.SettingMaxTrailingLogs}, map[string]*string{kv.SettingLastContactThreshold: new("200ms")}, 2},
 	} {
-		got, kept := autopilotChanges(from, api.Settings{Settings: kv.DefaultSettings(false), Set: tc.set}, tc.level)
+		got, kept := autopilotChanges(from, api.Settings{Settings: kv.DefaultSettings(false), Set: tc.set})
 		if diff := cmp.Diff(tc.want, got); diff != "" || len(kept) != tc.kept {
 			t.Errorf("%s: kept %q; changes (-want +got):\n%s", tc.name, kept, diff)
 		}

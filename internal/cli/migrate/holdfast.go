@@ -16,7 +16,6 @@ import (
 // holdfast is a Holdfast cluster as Source and Target.
 type holdfast struct {
 	*client
-	level uint64 // as of the last call of Describe
 }
 
 func (h *holdfast) state(ctx context.Context) (s migrateproto.State, err error) {
@@ -28,7 +27,6 @@ func (h *holdfast) state(ctx context.Context) (s migrateproto.State, err error) 
 // Describe implements Source.
 func (h *holdfast) Describe(ctx context.Context) (Info, error) {
 	s, err := h.state(ctx)
-	h.level = s.Level
 	info := Info{Product: Holdfast, State: s, TokenHash: h.tokenHash()}
 	for _, name := range s.OtherPartitions {
 		info.Notes = append(info.Notes, fmt.Sprintf("Partition %s: copy its keys with holdfast kv export -partition %[1]s", name))
@@ -84,11 +82,6 @@ func (h *holdfast) Check(ctx context.Context, list []migrateproto.Object) (reaso
 			return nil, fmt.Errorf("%s returned %d results for %d objects", migrateproto.CheckPath, len(some), len(request))
 		}
 		reasons = append(reasons, some[len(request)-len(batch):]...)
-	}
-	for i := range list { // a server of an earlier release accepts fields that it does not know, and drops them
-		if err := list[i].CheckLevel(h.level); err != nil {
-			reasons[i] = err.Error()
-		}
 	}
 	return reasons, nil
 }

@@ -6,7 +6,6 @@ package migrate
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"maps"
 	"slices"
 	"strings"
@@ -16,7 +15,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
@@ -107,8 +105,6 @@ func (p *keyPass) compare(k *migrateproto.Key) error {
 	case k.Unsupported != "":
 	case r.to.Product == Consul && !utf8.Valid(k.Name):
 		k.Unsupported = "its name is not valid UTF-8"
-	case r.to.Product == Holdfast && r.to.Level < kv.Level11 && len(k.Value) > kv.MaxValueBytes:
-		k.Unsupported = fmt.Sprintf("its value has %d bytes, which needs format level %d in the target", len(k.Value), kv.Level11)
 	case !exists && r.unstorable[name] != "":
 		k.Unsupported = wouldOverwrite(r.unstorable[name])
 	case state.origin == skipped && !state.copied && state.digest != k.Digest():

@@ -52,15 +52,6 @@ func TestPrefixQuotaIsCheckedFirst(t *testing.T) {
 	must(run(from, to, Options{}, faulty{}))(t)
 }
 
-func TestLargeValuesNeedLevel11(t *testing.T) {
-	for level, want := range map[uint64]int{kv.Level10: 1, kv.Level11: 0} {
-		p := &keyPass{r: &runner{to: Info{Product: Holdfast, State: migrateproto.State{Level: level}}}}
-		if err := p.compare(&migrateproto.Key{Name: []byte("k"), Value: make([]byte, kv.MaxValueBytes+1)}); err != nil || len(p.unsupported) != want {
-			t.Errorf("level %d: unsupported: %v, error: %v", level, p.unsupported, err)
-		}
-	}
-}
-
 // An abort opens a target whose quota and whose reserve for ACLs are exhausted, however often the migration was resumed.
 func TestAbortAboveTheQuota(t *testing.T) {
 	t.Parallel()

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
@@ -36,8 +37,8 @@ func compatible(from, to *Info) error {
 		return refuse("source and target are the same cluster", "Check the addresses.")
 	case from.Pending != nil:
 		return refuse("a migration into the source is not complete", "Complete it, or run holdfast migrate -abort.")
-	case to.Product == Holdfast && to.Level < kv.Level7:
-		return refuse(fmt.Sprintf("the target has format level %d, and needs level %d", to.Level, kv.Level7), "Upgrade all servers, and run holdfast operator level -raise.")
+	case to.Product == Holdfast && to.Level < formatlevel.Floor:
+		return refuse(fmt.Sprintf("the target has format level %d, and needs level %d", to.Level, formatlevel.Floor), "Upgrade all servers, and run holdfast operator level -raise.")
 	case to.Pending != nil && to.Pending.Source != from.Name():
 		return refuse("a migration from "+to.Pending.Source+" is in progress", "Resume that one, or run holdfast migrate -abort.")
 	}

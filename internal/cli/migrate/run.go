@@ -133,7 +133,7 @@ func (r *runner) prepare(ctx context.Context) error {
 
 // prepareTarget applies the choice of how secrets are stored. stored is the target's current one.
 func (r *runner) prepareTarget(ctx context.Context, stored string) error {
-	if r.to.Secrets == stored || r.to.Level < kv.Level11 {
+	if r.to.Secrets == stored {
 		return nil
 	}
 	return r.setSecretStorage(ctx)

@@ -30,22 +30,16 @@ func (i *Info) storesSecrets() bool { return i.Product != Holdfast || i.Secrets 
 // NeedsSecretsChoice reports whether a migration may copy secrets into a cluster whose operator has not chosen how to
 // store them.
 func NeedsSecretsChoice(from, to *Info) bool {
-	return from.ACL != migrateproto.ACLOff && from.storesSecrets() && to.Product == Holdfast && to.Secrets == "" && to.Level >= kv.Level11
+	return from.ACL != migrateproto.ACLOff && from.storesSecrets() && to.Product == Holdfast && to.Secrets == ""
 }
 
-// checkSecrets returns an error if a choice cannot be applied to the target, or would erase its secrets.
+// checkSecrets returns an error if a choice would erase the target's secrets.
 func checkSecrets(to *Info, choice string) error {
-	refuse := func(why, next string) error {
-		return &agentapi.Error{What: refused, Why: why, Next: next, Err: ErrSecrets}
+	if to.Product != Holdfast || choice != kv.SecretsHashed || !to.storesSecrets() {
+		return nil
 	}
-	switch {
-	case to.Product != Holdfast:
-	case choice == kv.SecretsReadable && to.Level < kv.Level11:
-		return refuse(fmt.Sprintf("the target has format level %d, and readable secrets need level %d", to.Level, kv.Level11), "Upgrade all servers, and run holdfast operator level -raise.")
-	case choice == kv.SecretsHashed && to.storesSecrets():
-		return refuse("the target has readable secrets, which -secrets hashed would erase", fmt.Sprintf("Omit -secrets, or first run holdfast settings set %s %s.", kv.SettingSecretStorage, kv.SecretsHashed))
-	}
-	return nil
+	return &agentapi.Error{What: refused, Why: "the target has readable secrets, which -secrets hashed would erase", Err: ErrSecrets,
+		Next: fmt.Sprintf("Omit -secrets, or first run holdfast settings set %s %s.", kv.SettingSecretStorage, kv.SecretsHashed)}
 }
 
 // setSecretStorage records the operator's choice in the target.

@@ -13,7 +13,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
@@ -100,22 +99,4 @@ func TestImportOfCurrentACLs(t *testing.T) {
 	must(run(to, next, Options{Secrets: kv.SecretsReadable}, faulty{}))(t)
 	to = next
 	expectSecrets(true)
-}
-
-// A server of an earlier release accepts a token with templated policies, and drops them.
-func TestEarlierLevelIsCheckedByTheClient(t *testing.T) {
-	t.Parallel()
-	cfg := fakeConsul(t, map[string]reply{migrateproto.Path: {body: `{"level": 7}`}, migrateproto.CheckPath: {body: `[""]`}})
-	target, info, done, err := ConnectHoldfast(t.Context(), cfg)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer done()
-	o := migrateproto.OfToken(api.ACLToken{AccessorID: "t", TemplatedPolicies: []api.ACLTemplatedPolicy{{TemplateName: "builtin/dns"}}})
-	if reasons := must(target.Check(t.Context(), objects{o}))(t); reasons[0] == "" {
-		t.Error("the token was accepted")
-	}
-	if err := checkSecrets(&info, kv.SecretsReadable); !errors.Is(err, ErrSecrets) {
-		t.Errorf("readable secrets: %v", err)
-	}
 }

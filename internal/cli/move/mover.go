@@ -68,8 +68,8 @@ func New(ctx context.Context, holdfast Cluster, consul *Cluster, o *Options) (*M
 	m := &Mover{Options: *o, holdfast: holdfast, consul: consul, move: holdfast.Info.Move}
 	var isHoldfast, isConsul bool
 	m.keeper, isHoldfast = migrate.KeeperOf(holdfast.Target)
-	if level := holdfast.Info.Level; !isHoldfast || level < formatlevel.V17 {
-		return nil, refusal(fmt.Sprintf("the cluster has format level %d, and a move needs level %d", level, formatlevel.V17), "Upgrade all servers, and run holdfast operator level -raise.")
+	if level := holdfast.Info.Level; !isHoldfast || level < formatlevel.Floor {
+		return nil, refusal(fmt.Sprintf("the cluster has format level %d, and a move needs level %d", level, formatlevel.Floor), "Upgrade all servers, and run holdfast operator level -raise.")
 	}
 	if consul == nil {
 		return m, nil

@@ -22,8 +22,8 @@ var levelCommand = command.Command{
 	Help: `Shows the format version that the cluster writes (its level), and those that its servers support.
 During an upgrade, the cluster writes only formats that the previous version can read, so that you
 can roll back. After all servers are upgraded, -raise enables the new formats, and older versions
-can no longer open the data. terraform apply raises the level as its last step, and a new cluster
-starts at the newest level.
+can no longer open the data. terraform apply raises the level as its last step. Data below the
+level of the previous release is raised to that one without a command.
 
   $ holdfast operator level
   $ holdfast operator level -raise`,

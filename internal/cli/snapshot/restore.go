@@ -148,7 +148,6 @@ type restoreEffects struct {
 	snapshotHasACLs bool
 	aclEnabled      string // the cluster's setting; empty if it cannot be read
 	defaultPolicy   string // likewise
-	oldLevel        bool   // a restored partition is below level 6
 	otherCluster    bool   // the snapshot may be that of a cluster with other settings
 }
 
@@ -172,9 +171,6 @@ func (o *snapshotRestore) inspect(ctx context.Context, c *api.Client, m *node.Ar
 		}
 		if p.Name == node.PartitionName(0) {
 			e.replacesACLs = !o.keepACLs
-		}
-		if l, err := c.Level(ctx, p.Name); err == nil && l.Level < kv.OpExpireDelay.Level() {
-			e.oldLevel = true
 		}
 	}
 	return e
@@ -202,9 +198,6 @@ func (e restoreEffects) describe() []string {
 		lines = append(lines, "Warning: the cluster's ACL settings could not be read. A restore does not enable ACLs.")
 	case e.snapshotHasACLs && e.otherCluster && e.defaultPolicy == "allow":
 		lines = append(lines, "Warning: the snapshot has ACL data, but this cluster's default policy is allow: clients without a token can read and write the restored keys. See `holdfast acl enable -help`.")
-	}
-	if e.oldLevel {
-		lines = append(lines, "Warning: below level 6, LockIndex can decrease and an earlier holder regains its lock immediately; servers that are not upgraded skip lock delays and can reopen ACL bootstrap. See `holdfast operator level -help`.")
 	}
 	return lines
 }

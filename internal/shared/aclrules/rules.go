@@ -112,8 +112,6 @@ type policy struct {
 	ignored []string
 	// enterprise means that Consul Enterprise would enforce something that is ignored.
 	enterprise bool
-	// respelled means that a key has capital letters, or that an access level is empty.
-	respelled bool
 }
 
 // parse returns the zero policy with an error.
@@ -127,17 +125,11 @@ func parse(text string) (policy, error) {
 	}
 	var p policy
 	for _, key := range slices.Sorted(maps.Keys(tree)) {
-		if err := p.add(p.fold(key), tree[key]); err != nil {
+		if err := p.add(strings.ToLower(key), tree[key]); err != nil {
 			return policy{}, err
 		}
 	}
 	return p, nil
-}
-
-func (p *policy) fold(key string) string {
-	folded := strings.ToLower(key)
-	p.respelled = p.respelled || folded != key
-	return folded
 }
 
 func (p *policy) ignore(what string, enterprise bool) {
@@ -164,26 +156,6 @@ func Validate(text string) error {
 	}
 	_, err := Parse(text)
 	return err
-}
-
-// Mentions reports whether a valid policy has a rule for the resource.
-func Mentions(text string, r Resource) bool {
-	rules, _ := Parse(text) // an invalid policy has no rules
-	return slices.ContainsFunc(rules, func(rule Rule) bool { return rule.Resource == r })
-}
-
-// Repeats reports whether a valid policy has two rules for one name. Versions before level 7 cannot parse such a policy.
-func Repeats(text string) bool {
-	rules, _ := Parse(text) // an invalid policy has no rules
-	seen := map[Rule]bool{}
-	for _, r := range rules {
-		r.Name, r.Access = r.Resource.Fold(r.Name), Unspecified
-		if seen[r] {
-			return true
-		}
-		seen[r] = true
-	}
-	return false
 }
 
 // decode reads a policy. It rejects repeated attributes, because the ignored one may be the one that was meant.
@@ -268,7 +240,6 @@ func (p *policy) addUnnamed(resource Resource, value any) error {
 	case !ok:
 		return parseError("%v takes no name: write %[1]v = \"read\"", resource)
 	case text == "": // Consul treats it as absent
-		p.respelled = true
 		return nil
 	}
 	access, err := accessOf(resource, resource.String(), text)
@@ -298,7 +269,7 @@ func (p *policy) bodyOf(resource Resource, key, name string, body any) (Access, 
 	}
 	var access any
 	for _, field := range slices.Sorted(maps.Keys(of)) {
-		switch folded := p.fold(field); {
+		switch folded := strings.ToLower(field); {
 		case folded == "policy" && access != nil:
 			return 0, parseError("%s %q: policy is specified twice", key, name)
 		case folded == "policy":

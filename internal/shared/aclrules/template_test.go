@@ -10,7 +10,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 func templated(template, name string, datacenters ...string) api.ACLTemplatedPolicy {
@@ -30,8 +29,8 @@ func TestTemplates(t *testing.T) {
 	for _, name := range TemplateNames() {
 		p, err := Render(new(templated(strings.TrimPrefix(name, BuiltinPrefix), "web")))
 		rules, invalid := Parse(p.Rules)
-		if got[name] = format(rules); err != nil || invalid != nil || RulesLevel(p.Rules) != 0 { // client nodes of any version parse them
-			t.Errorf("%s: %v, %v, level %d", name, err, invalid, RulesLevel(p.Rules))
+		if got[name] = format(rules); err != nil || invalid != nil {
+			t.Errorf("%s: %v, %v", name, err, invalid)
 		}
 	}
 	if d := cmp.Diff(want, got); d != "" {
@@ -84,8 +83,8 @@ func TestRulesOfOtherEditions(t *testing.T) {
 		{text: `key "a" { policy = "write" sentinel { code = "main = rule { false }" } }`, want: `key "a" write`, warns: true, forEnterprise: true},
 	} {
 		rules, err := Parse(tc.text)
-		if err != nil || Validate(tc.text) != nil || format(rules) != tc.want || RulesLevel(tc.text) != formatlevel.V11 || (len(Warnings(tc.text)) > 0) != tc.warns || ForEnterprise(tc.text) != tc.forEnterprise {
-			t.Errorf("%s: %s, %v, %v, level %d, warnings %q", tc.text, format(rules), err, Validate(tc.text), RulesLevel(tc.text), Warnings(tc.text))
+		if err != nil || Validate(tc.text) != nil || format(rules) != tc.want || (len(Warnings(tc.text)) > 0) != tc.warns || ForEnterprise(tc.text) != tc.forEnterprise {
+			t.Errorf("%s: %s, %v, %v, warnings %q", tc.text, format(rules), err, Validate(tc.text), Warnings(tc.text))
 		}
 	}
 	if _, err := Parse(`key "a" { policy = "deny" Policy = "write" }`); err == nil {

@@ -7,13 +7,11 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"encoding/json"
-	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // Kind is a kind of data.
@@ -105,23 +103,6 @@ func (o *Object) TemplatedPolicies() []api.ACLTemplatedPolicy {
 		return o.Role.TemplatedPolicies
 	case o.Token != nil:
 		return o.Token.TemplatedPolicies
-	}
-	return nil
-}
-
-// CheckLevel returns an error if the content of the object needs a later format level than the given one.
-func (o *Object) CheckLevel(level uint64) error {
-	needed := aclrules.TemplatesLevel(o.TemplatedPolicies())
-	switch {
-	case o.Policy != nil:
-		needed = aclrules.RulesLevel(o.Policy.Rules)
-	case o.Method != nil:
-		needed = aclrules.MethodLevel(o.Method)
-	case o.Rule != nil:
-		needed = aclrules.BindingLevel(o.Rule)
-	}
-	if needed > level {
-		return fmt.Errorf("it requires format level %d: upgrade all servers, and run holdfast operator level -raise", needed)
 	}
 	return nil
 }

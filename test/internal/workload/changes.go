@@ -55,7 +55,7 @@ func newChanges(e *epoch) *changes {
 
 func (w *changes) run() {
 	e := w.e
-	for !e.awaitNode() || e.oldLevel.Load() { // at the first levels, an index does not identify a list
+	for !e.awaitNode() {
 		if !e.sleep(retryInterval) {
 			return
 		}
@@ -152,9 +152,6 @@ func (w *changes) update(watching context.Context, to *target, kept *keyCopy, bl
 
 func (w *changes) verify() {
 	e := w.e
-	if e.oldLevel.Load() {
-		return
-	}
 	for _, c := range w.copies {
 		e.eventually("every copy of the keys becomes current", func() error {
 			want := w.list()

@@ -71,14 +71,10 @@ func implementing[T any](e *epoch) (all []T) {
 const externalAddress = "192.0.2.1"
 
 func (e *epoch) registerNode() error {
-	var also []allowedError
-	if e.oldLevel.Load() {
-		also = append(also, levelTooLow)
-	}
 	for _, partition := range e.cfg.Partitions {
 		o := e.send("catalog register", e.anyNode(), func(ctx context.Context, c *api.Client) error {
 			return c.Register(ctx, api.CatalogRegistration{Node: e.name, Address: externalAddress}, partition)
-		}, also...)
+		})
 		if o.err != nil {
 			return o.err
 		}

@@ -37,7 +37,6 @@ var allowedErrors = []allowedError{
 // These errors are allowed only for requests that name them. Each text also occurs in the errors of earlier releases,
 // which run during an upgrade.
 var (
-	levelTooLow      = allowedError{http.StatusConflict, "once all servers are upgraded", rejected}
 	permissionDenied = allowedError{http.StatusForbidden, "Permission denied", rejected}
 	tokenNotFound    = allowedError{http.StatusForbidden, "ACL not found", rejected}
 	notFound         = allowedError{http.StatusNotFound, "", rejected}

@@ -16,7 +16,7 @@ func TestAllowedErrorsAreDocumented(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	named := []allowedError{levelTooLow, permissionDenied, tokenNotFound, notFound, notMember, snapshotBusy, partialRestore, notPersisted}
+	named := []allowedError{permissionDenied, tokenNotFound, notFound, notMember, snapshotBusy, partialRestore, notPersisted}
 	for _, a := range slices.Concat(allowedErrors, nodeUnhealthy, restoreDisplaced, named) {
 		if !regexp.MustCompile(fmt.Sprintf(`(?m)^\| %d [^|]*%s`, a.status, regexp.QuoteMeta(a.text))).Match(page) {
 			t.Errorf("the table of errors has no row for %d %q", a.status, a.text)

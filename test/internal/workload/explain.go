@@ -22,9 +22,6 @@ type lockExplanation struct {
 
 // explain records whom a node names as the holder of the round's key.
 func (w *locks) explain(r *lockRound) {
-	if w.e.oldLevel.Load() { // an older release has no explanations
-		return
-	}
 	var got lockExplanation
 	got.op = w.e.send("lock explanation", w.e.anyNode(), func(ctx context.Context, c *api.Client) error {
 		lock, err := c.ExplainLock(ctx, r.key, api.Read{Consistency: api.Consistent, Partition: w.partition})

@@ -126,9 +126,6 @@ func (w *locks) acquire(how invalidation, delay time.Duration) *lockRound {
 	e, to, id := w.e, w.e.anyNode(), w.e.unique()
 	r := &lockRound{key: e.prefix + "lock/" + id, checkID: id, how: how, delay: delay, validUntil: never}
 	s := api.SessionOptions{LockDelay: delay, DeleteKeys: e.oneIn(3), Partition: w.partition}
-	if e.oldLevel.Load() {
-		r.delay = 0 // the lock delay is not guaranteed at an old format level
-	}
 	var also []allowedError
 	switch how {
 	case byTTL:

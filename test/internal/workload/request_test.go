@@ -46,7 +46,7 @@ func TestResponsesAreClassified(t *testing.T) {
 		"unknown outcome":           {respond(500, "the outcome of the write is unknown: No cluster leader"), unknown, 0},
 		"connection closed":         {func(http.ResponseWriter, *http.Request) { panic(http.ErrAbortHandler) }, unknown, 0},
 		"empty success":             {respond(200, ""), unknown, 1},
-		"format level":              {respond(409, levelTooLow.text), unknown, 1},
+		"format level":              {respond(409, "the format level is too low"), unknown, 1},
 		"management token rejected": {respond(403, tokenNotFound.text), unknown, 1},
 		"stopping":                  {respond(503, "the node is stopping: try another one"), unknown, 0},
 		"unavailable for no reason": {respond(503, "EOF"), unknown, 1},
@@ -56,16 +56,6 @@ func TestResponsesAreClassified(t *testing.T) {
 		o := e.send("put", e.anyNode(), func(ctx context.Context, c *api.Client) error { return c.Put(ctx, "k", nil, api.Write{}) })
 		if got := len(findings.all()); o.outcome != tc.outcome || got != tc.findings {
 			t.Errorf("%s: %v with %d findings, want %v with %d", name, o, got, tc.outcome, tc.findings)
-		}
-	}
-}
-
-func TestLevelErrorNeedsOldLevel(t *testing.T) {
-	for oldLevel, want := range map[bool]int{true: 0, false: 1} {
-		e, findings := against(t, respond(409, levelTooLow.text))
-		e.oldLevel.Store(oldLevel)
-		if err := e.registerNode(); err == nil || len(findings.all()) != want {
-			t.Errorf("old level %t: %v with %d findings, want %d", oldLevel, err, len(findings.all()), want)
 		}
 	}
 }

@@ -24,9 +24,6 @@ type Config struct {
 	Partitions []string // nil: only the default partition
 	// Token is the management secret. If it is set, every node must have applied default deny before Start.
 	Token string
-	// OldLevel means that the format level is not the newest until LevelRaised is called. An older release may lead
-	// until then, so the workload does not restore snapshots, check lock delays or fill the tombstone table.
-	OldLevel bool
 	// Light restricts the clients to operations on single keys, which take little CPU time.
 	Light bool
 
@@ -43,7 +40,6 @@ type Run struct {
 	rnd         *rand.Rand    // safe for concurrent use
 	stop        chan struct{} // closed by Stop
 	clients     sync.WaitGroup
-	oldLevel    atomic.Bool
 	serial      atomic.Int64
 	bulkDeletes atomic.Int64 // keys that fillGraveyard has deleted, in all epochs
 
@@ -73,8 +69,7 @@ func newRun(cfg Config) *Run {
 		cfg.Partitions = []string{defaultPartition}
 	}
 	r := &Run{cfg: cfg, rnd: rand.New(&lockedSource{source: rand.NewPCG(cfg.Seed, 100)}), stop: make(chan struct{})}
-	r.restores, r.fillsGraveyard = r.oneIn(3), r.oneIn(20) && !cfg.OldLevel
-	r.oldLevel.Store(cfg.OldLevel)
+	r.restores, r.fillsGraveyard = r.oneIn(3), r.oneIn(20)
 	r.mu.targets, r.mu.events, r.mu.failures = map[string]*target{}, map[string]events{}, map[string]int{}
 	return r
 }
@@ -109,9 +104,6 @@ func (r *Run) startDurable(parent *epoch) *epoch {
 	return e
 }
 
-// LevelRaised reports that all partitions have the newest format level.
-func (r *Run) LevelRaised() { r.oldLevel.Store(false) }
-
 // Recovering suspends the workloads before servers are lost for a peers.json recovery. Call done once the recovered
 // cluster has a leader and Config.Nodes omits the lost servers. Only writes from before done may be lost.
 func (r *Run) Recovering() (done func()) {
@@ -140,9 +132,7 @@ func (r *Run) Verify() {
 		if e.ctx.Err() != nil {
 			continue
 		}
-		if !r.oldLevel.Load() {
-			e.eventually("the catalog accepts a registration", e.registerNode)
-		}
+		e.eventually("the catalog accepts a registration", e.registerNode)
 		for _, v := range implementing[verifier](e) {
 			wg.Go(v.verify)
 		}

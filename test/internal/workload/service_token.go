@@ -57,7 +57,7 @@ func (w *serviceTokens) run() {
 // a cluster whose level may lack templates.
 func (w *serviceTokens) definition() api.ACLToken {
 	t := api.ACLToken{Description: w.e.name}
-	if len(w.tokens)%2 == 0 || w.e.cfg.OldLevel {
+	if len(w.tokens)%2 == 0 {
 		t.ServiceIdentities = []api.ACLServiceIdentity{{ServiceName: w.allowed}}
 	} else {
 		t.TemplatedPolicies = []api.ACLTemplatedPolicy{{TemplateName: "builtin/service", TemplateVariables: api.ACLTemplateVariables{Name: w.allowed}}}

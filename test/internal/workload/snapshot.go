@@ -41,7 +41,7 @@ func (w *snapshots) run() {
 	}
 	for e.awaitNode() && e.sleep(e.cfg.Duration/8) && w.mark("saved/") {
 		archive, err := w.save()
-		if err == nil && e.now() > restoreAt && !e.oldLevel.Load() && e.think(10) && w.mark("discarded/") {
+		if err == nil && e.now() > restoreAt && e.think(10) && w.mark("discarded/") {
 			restoreAt = never
 			w.restore(archive)
 		}

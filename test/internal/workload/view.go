@@ -47,11 +47,9 @@ func newViews(e *epoch) *views { return &views{e: e} }
 func (w *views) run() {
 	e := w.e
 	for e.awaitNode() && e.think(1) {
-		if !e.oldLevel.Load() { // an older release does not keep these guarantees
-			r := &viewRound{e: e, service: e.name + "-view-" + e.unique(), ofKeys: w.ofKeys, byPolicy: e.oneIn(2)}
-			w.rounds.add(r)
-			r.run(e.cfg.Duration / viewRounds)
-		}
+		r := &viewRound{e: e, service: e.name + "-view-" + e.unique(), ofKeys: w.ofKeys, byPolicy: e.oneIn(2)}
+		w.rounds.add(r)
+		r.run(e.cfg.Duration / viewRounds)
 	}
 }
 

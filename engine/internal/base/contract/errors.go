@@ -6,8 +6,6 @@ package contract
 import (
 	"errors"
 	"fmt"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // Errors of requests. They are returned wrapped; request.Node.WriteError maps each to a status code.
@@ -50,14 +48,6 @@ const SecondClusterReason = "quarantined: this server has started a second clust
 
 // ErrLogDamaged means that an entry of the raft log cannot be read.
 var ErrLogDamaged = errors.New("the raft log is corrupt")
-
-// CheckLevel returns ErrLevel if the format level of a state does not allow op.
-func CheckLevel(state *kv.StateMachine, op kv.Op) error {
-	if op == kv.OpLevel {
-		return nil
-	}
-	return RequireLevel(state.Level(), op.Level())
-}
 
 // RequireLevel returns ErrLevel, with the remedy, if a partition's level is below the one that a change needs.
 func RequireLevel(level, needed uint64) error {

@@ -32,7 +32,6 @@ type Replica interface {
 	// applied at most once.
 	Apply(ctx context.Context, cmd kv.Command) (kv.Result, error)
 	// Catalog returns the tables other than the keys, once the local state is as recent as the consistency mode requires.
-	// It returns contract.ErrLevel if the partition's format level has no catalog.
 	Catalog(ctx context.Context, c contract.Consistency) (kv.Catalog, contract.Meta, error)
 	// Snapshot is like Catalog, for the whole state.
 	Snapshot(ctx context.Context, c contract.Consistency) (Snapshot, error)
@@ -64,13 +63,12 @@ type Hooks struct {
 	// Routes handle Calls from other servers while this one leads, by http.ServeMux pattern.
 	Routes map[string]Route
 
-	// Admit sees each encoded command of a client on the leader, and must not block. It returns the command to append,
-	// or a result that is sent to the client instead, or an error. contract.ErrNotLeader makes the client's node retry.
-	Admit func(cmd []byte) (admitted []byte, refusal *kv.Result, err error)
+	// Admit may refuse an encoded command of a client on the leader. It must not block.
+	Admit func(cmd []byte) error
 	// AdmitRead may refuse a query that the leader serves. It must not block.
 	AdmitRead func(q kv.Query) error
-	// WrapApply wraps the function that applies log entries on every server. It must not change the state or the results.
-	WrapApply func(next ApplyFunc) ApplyFunc
+	// Applied is called on every server after each log entry with commands. It must not block.
+	Applied func()
 	// Changed receives kv.StateMachine.Commands of an applied entry that has any, before Noticed. It must not block or retain them.
 	Changed func(Entry, []kv.Run)
 	// Noticed receives the notices of an applied entry that has any, also when the log is replayed. It must not block.
@@ -87,9 +85,6 @@ type Entry struct {
 	// Replayed means that this server's log had it before the server started.
 	Replayed bool
 }
-
-// An ApplyFunc applies a log entry to the state machine.
-type ApplyFunc func(entry []byte) ([]kv.Result, error)
 
 // A Call is an operation that only the leader can execute.
 type Call struct {

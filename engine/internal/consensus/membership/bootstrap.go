@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
 	"slices"
@@ -107,7 +108,10 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 	for delay := minRetry; ; {
 		state := *m.logState.Load()
 		greetings := m.greetAll(ctx)
-		states, unresponsive, level := survey(greetings)
+		states, unresponsive, levels := survey(greetings)
+		if err := refuseOlder(levels); err != nil {
+			return err
+		}
 		founder := st.Identity.New && state != quorum.Lost
 		step, err := m.lineage.bootstrap(quorum.NextBootstrapStep(state, states, m.opts.New || st.Identity.New), greetings, founder)
 		if err != nil {
@@ -122,7 +126,7 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 			delay = minRetry
 			continue
 		case quorum.Bootstrap:
-			if err := m.createLog(level); err != nil {
+			if err := m.createLog(slices.Min(append(slices.Collect(maps.Values(levels)), kv.LatestLevel()))); err != nil {
 				return fmt.Errorf("bootstrapping the log: %w", err)
 			}
 			if m.opts.OnBootstrap != nil {
@@ -135,7 +139,7 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 			if founder && len(m.lineage.Record().ID.Recoveries) == 0 {
 				// This server missed the bootstrap. Its identity is as old as the store, so it has lost nothing, and the
 				// initial configuration already includes it.
-				if err := m.createLog(kv.FirstLevel); err != nil { // the leader sends the remaining entries
+				if err := m.createLog(0); err != nil { // the leader sends the remaining entries
 					return fmt.Errorf("bootstrapping the log after the other servers: %w", err)
 				}
 				m.setState(quorum.Bootstrapped) // it restores its vote floor, because the store may be a copy
@@ -155,18 +159,17 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 	}
 }
 
-// survey returns the states of the other servers, those that did not respond, and the latest level that all are known to
-// support.
-func survey(greetings []greeting) (states []quorum.State, unresponsive []string, level uint64) {
-	level = kv.LatestLevel()
+// survey returns the states of the other servers, those that did not respond, and the latest level that each is known to support.
+func survey(greetings []greeting) (states []quorum.State, unresponsive []string, levels map[string]uint64) {
+	levels = map[string]uint64{}
 	for _, g := range greetings {
 		states = append(states, g.State)
-		level = max(kv.FirstLevel, min(level, g.Level))
+		levels[g.server.Name] = g.Level
 		if g.err != nil {
 			unresponsive = append(unresponsive, fmt.Sprintf("%s at %s (%v)", g.server.Name, g.server.Address, g.err))
 		}
 	}
-	return states, unresponsive, level
+	return states, unresponsive, levels
 }
 
 // reportBootstrapWait reports what a server without a log is waiting for.
@@ -198,9 +201,9 @@ func (m *Manager) setState(s quorum.State) { m.logState.Store(&s) }
 // createLog creates the log with the configuration that every server was given. All write the same entry at index 1 in term
 // 1, so their order does not matter. Unlike raft.BootstrapCluster, it resumes an interrupted bootstrap.
 //
-// A new cluster has no data for older versions to read, so it starts at the latest level that all servers support. A server
-// that knows less about the others writes only the first entry. Raft adds or removes the second, as on any server whose log
-// differs from the leader's.
+// The second entry sets the level, which is the latest that all servers support, or 0 if one has not reported it. Two servers must
+// not write different entries at one index and term, so it is then omitted. Raft copies it from a leader that has it, and any other
+// leader raises the level to the floor before it serves.
 func (m *Manager) createLog(level uint64) error {
 	st := m.r.Log()
 	c := firstConfiguration(m.opts.Servers)
@@ -208,7 +211,7 @@ func (m *Manager) createLog(level uint64) error {
 		return err
 	}
 	entries := []*raft.Log{{Index: 1, Term: 1, Type: raft.LogConfiguration, Data: raft.EncodeConfiguration(c)}}
-	if level > kv.FirstLevel {
+	if level > 0 {
 		entries = append(entries, &raft.Log{Index: 2, Term: 1, Type: raft.LogCommand, Data: kv.AppendBatch(nil, kv.Command{Op: kv.OpLevel, Index: level})})
 	}
 	if err := st.StoreLogs(entries); err != nil {

@@ -11,7 +11,8 @@
 //	autopilot.go  the leader adds, promotes, demotes and removes servers
 //	health.go     the leader's view of the servers, which the others follow
 //	rejoin.go     the leader permits a server to set a corrupt log aside
-//	level.go      the format level rises when all servers support it
+//	level.go      the format level rises above the floor when all servers support it
+//	older.go      a server refuses to run beside one that lacks the floor
 //	lineage.go    logs of different bootstraps and recoveries are kept apart
 //	recover.go    peers.json recovers from the loss of a majority
 //

@@ -24,8 +24,7 @@ import (
 // Servers exchange hellos outside of raft. A server without a log learns whether the others have one, a restarted server
 // learns what it had acknowledged, and one that is not in the configuration asks the leader to add it.
 //
-// A connection of kind peernet.KindHello carries one request and one response. Versions that do not know this kind reject
-// it (peernet.ErrRejected).
+// A connection of kind peernet.KindHello carries one request and one response.
 
 // A hello is a server's description of itself, with optional requests.
 type hello struct {
@@ -69,7 +68,7 @@ type helloResponse struct {
 	// Index and ACL are a leader's index and its default policy at that index. ACL is empty if ACLs are disabled.
 	Index uint64 `json:"index,omitempty"`
 	ACL   string `json:"acl,omitempty"`
-	// ActiveLevel is the level of the partition, from a leader. Older versions omit it.
+	// ActiveLevel is the level of the partition, from a leader.
 	ActiveLevel uint64 `json:"active_level,omitempty"`
 	// Why is the leader's reason for not granting the request yet.
 	Why string `json:"why,omitempty"`

@@ -5,7 +5,6 @@ package membership
 
 import (
 	"context"
-	"errors"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -43,7 +42,7 @@ func (m *Manager) requestCheckpoints(ctx context.Context) {
 	}
 }
 
-// RequestBarrier asks the leader to append an entry that changes nothing. Older versions ignore the request.
+// RequestBarrier asks the leader to append an entry that changes nothing.
 func (m *Manager) RequestBarrier(ctx context.Context) error {
 	v := m.r.LeaderInfo()
 	switch {
@@ -61,7 +60,7 @@ func (m *Manager) RequestBarrier(ctx context.Context) error {
 // LeaderLevel implements replica.Peers.
 func (m *Manager) LeaderLevel(ctx context.Context, leader peernet.Peer) (uint64, error) {
 	w, err := m.greet(ctx, peernet.NodeOf(leader.ID), leader.Addr)
-	if !w.Leads && !errors.Is(err, peernet.ErrRejected) { // the first release rejects every hello
+	if err != nil || !w.Leads {
 		return 0, contract.ErrNotLeader
 	}
 	return w.ActiveLevel, nil
@@ -74,20 +73,8 @@ func (m *Manager) LeaderACLPolicy(ctx context.Context) (policy string, ok bool) 
 	if v.Self || v.Addr == "" {
 		return "", false
 	}
-	return m.aclPolicyOf(ctx, v.Peer())
-}
-
-func (m *Manager) aclPolicyOf(ctx context.Context, leader peernet.Peer) (policy string, ok bool) {
-	w, err := m.greet(ctx, peernet.NodeOf(leader.ID), leader.Addr)
-	if !errors.Is(err, peernet.ErrRejected) {
-		return w.ACL, err == nil && w.Leads
-	}
-	// A leader that rejects a hello but accepts forwarded calls runs the first release, which has no ACLs.
-	conn, err := m.opts.Endpoint.Dial(ctx, leader, peernet.KindForward)
-	if err == nil {
-		_ = conn.Close() // nothing was sent
-	}
-	return "", err == nil
+	w, err := m.greet(ctx, peernet.NodeOf(v.ID), v.Addr)
+	return w.ACL, err == nil && w.Leads
 }
 
 // exchangeHashes is a statehash.ExchangeFunc.

@@ -11,35 +11,11 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/divergence"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
-
-// A leader of the first release supports neither hellos nor ACLs, and the first upgraded server must serve alongside it. A
-// leader that rejects this node entirely has reported nothing about ACLs.
-func TestSettlesWithTheFirstProgram(t *testing.T) {
-	for cluster, want := range map[string]bool{"ours": true, "another": false} {
-		leader := peernet.NewMux(peernet.Options{ClusterID: cluster, Node: "a", Network: peernet.TCP{}, Logger: hclog.NewNullLogger()})
-		if err := leader.Listen("127.0.0.1:0"); err != nil {
-			t.Fatal(err)
-		}
-		leader.Handle(peernet.Route{Kind: peernet.KindForward, Partition: "default"}, "a", func(conn net.Conn, _ string) { _ = conn.Close() })
-		leader.Serve()
-		defer leader.Close()
-
-		endpoint := peernet.NewMux(peernet.Options{ClusterID: "ours", Node: "b", Network: peernet.TCP{}, Logger: hclog.NewNullLogger()}).Endpoint("default")
-		r := replica.New(replica.Options{Log: &stores.Log{}, Logger: hclog.NewNullLogger()}, nil)
-		m := New(r, Options{Node: "b", Servers: []contract.Server{{Name: "b"}}, Endpoint: endpoint})
-		m.setState(quorum.Bootstrapped)
-		if _, got := m.aclPolicyOf(t.Context(), peernet.Peer{ID: "a", Addr: leader.Addr().String()}); got != want {
-			t.Errorf("with a leader of the cluster %q: %v", cluster, got)
-		}
-	}
-}
 
 func TestRejoinOnlyForOwnNode(t *testing.T) {
 	caller, conn := net.Pipe()

@@ -66,7 +66,7 @@ func (m *Manager) RaiseLevel(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return fmt.Errorf("contacting the leader, %s: %w", v.ID, err)
-	case w.Level <= kv.FirstLevel || !w.Leads: // it does not support the request, or no longer leads
+	case !w.Leads:
 		return fmt.Errorf("%w: %s did not raise the level: try again", contract.ErrRefused, v.ID)
 	case w.Why != "":
 		return refusal(w.Why)
@@ -118,10 +118,7 @@ func (m *Manager) levelOf(ctx context.Context, s raft.Server) uint64 {
 		return kv.LatestLevel()
 	}
 	w, err := m.greet(ctx, peernet.NodeOf(string(s.ID)), string(s.Address))
-	switch {
-	case errors.Is(err, peernet.ErrRejected): // the first release rejects every hello
-		return kv.FirstLevel
-	case err != nil || w.ID != string(s.ID):
+	if err != nil || w.ID != string(s.ID) {
 		return 0
 	}
 	return w.Level

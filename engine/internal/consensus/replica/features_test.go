@@ -14,10 +14,6 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/backups"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -41,23 +37,20 @@ func (l *testLeader) wantDelay(t *testing.T, delay time.Duration) {
 
 const testLockDelay = 5 * time.Second
 
-func heldLock(level uint64) []kv.Command {
+func heldLock() []kv.Command {
 	return []kv.Command{
-		{Op: kv.OpLevel, Index: level}, kv.NewSession(&kv.Session{ID: "b"}),
+		{Op: kv.OpLevel, Index: kv.LatestLevel()}, kv.NewSession(&kv.Session{ID: "b"}),
 		kv.NewSession(&kv.Session{ID: "a", LockDelay: testLockDelay}), {Op: kv.OpLock, Key: "k", Session: "a"},
 	}
 }
 
 func TestNewLeaderHeedsLockDelay(t *testing.T) {
-	for _, tc := range []struct {
-		level    uint64
-		snapshot bool
-	}{{5, false}, {6, false}, {6, true}} {
-		t.Run(fmt.Sprintf("%+v", tc), func(t *testing.T) {
+	for _, snapshot := range []bool{false, true} {
+		t.Run(fmt.Sprint("snapshot=", snapshot), func(t *testing.T) {
 			bubble(t, func(t *testing.T, l *testLeader) {
 				start := time.Now()
-				cmds := append(heldLock(tc.level), kv.Command{Op: kv.OpEndSession, Key: "a"})
-				if tc.snapshot {
+				cmds := append(heldLock(), kv.Command{Op: kv.OpEndSession, Key: "a"})
+				if snapshot {
 					var b bytes.Buffer
 					_, err := machineAfter(t, cmds...).Snapshot().WriteTo(&b)
 					if err := errors.Join(err, l.Restore(io.NopCloser(&b))); err != nil {
@@ -104,36 +97,4 @@ func machineAfter(t *testing.T, cmds ...kv.Command) *kv.StateMachine {
 		t.Fatal(err)
 	}
 	return m
-}
-
-// Below level 6 the node keeps ACL bootstrap closed and enforces lock delays.
-func TestRestoreBelowLevel6(t *testing.T) {
-	for _, op := range []kv.Op{kv.OpPut, kv.OpBarrier} { // an archive with and without keys
-		export := machineAfter(t, kv.NewSession(&kv.Session{ID: "b"}), kv.Command{Op: op, Key: "k"}).Export()
-		var archive bytes.Buffer
-		err := backup.Write(&archive, backup.Meta{Created: time.Now(), Partitions: []backup.Partition{{Name: "default"}}}, []*kv.Export{export})
-		export.Close()
-		if err != nil {
-			t.Fatal(err)
-		}
-		bubble(t, func(t *testing.T, l *testLeader) {
-			bootstrap, err := kv.ChangeObjects(kv.ACL.Set(&kv.Object{Name: kv.BootstrapName, JSON: []byte("{}")}))
-			if err != nil {
-				t.Fatal(err)
-			}
-			l.replay(append(heldLock(5), bootstrap)...)
-			l.elect()
-			b := backups.New(backups.Options{Partitions: []string{"default"}, Replica: func(string) (feature.Replica, error) { return l.Replica, nil }, Logger: l.log})
-			if err := b.Restore(t.Context(), bytes.NewReader(archive.Bytes()), contract.RestoreOptions{OtherCluster: true, KeepACLs: true}); !errors.Is(err, contract.ErrLevel) {
-				t.Errorf("with KeepACLs: %v", err)
-			}
-			if err := b.Restore(t.Context(), &archive, contract.RestoreOptions{OtherCluster: true}); err != nil {
-				t.Fatal(err)
-			}
-			if _, ok := l.machine.Catalog().Object(kv.ACL, kv.BootstrapName); !ok {
-				t.Error("ACL bootstrap is open again")
-			}
-			l.wantDelay(t, testLockDelay)
-		})
-	}
 }

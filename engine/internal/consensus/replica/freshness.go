@@ -32,7 +32,7 @@ const (
 // snapshot, or nothing, until a leader reports which log entries are committed.
 type freshness struct {
 	applied  atomic.Uint64 // the raft index of the last command applied by this process
-	caughtUp atomic.Bool   // everything that was committed before the start is applied; never reset
+	caughtUp atomic.Bool   // everything that was committed before the start is applied, and the level has the floor; never reset
 	contact  *readiness.Contact
 	current  *readiness.Contact // like contact, but a follower counts only appends whose commit index it has applied
 
@@ -91,6 +91,7 @@ func (r *Replica) resetInspection() {
 // watchCatchUp returns when the partition has caught up or stops.
 func (r *Replica) watchCatchUp(log raft.LogStore) {
 	var catchUp readiness.CatchUp
+	var asked time.Time // for the raise to the floor
 	for {
 		v := r.leaderInfo.Load()
 		var poll <-chan time.Time
@@ -98,8 +99,13 @@ func (r *Replica) watchCatchUp(log raft.LogStore) {
 			break
 		}
 		if v.Addr != "" && !v.Self {
-			if catchUp.Done(r.progress(), log) {
+			done := catchUp.Done(r.progress(), log)
+			if done && !r.belowFloor() {
 				break
+			}
+			if done && time.Since(asked) >= floorRetry {
+				asked = time.Now()
+				r.Spawn(r.requestFloor)
 			}
 			poll = time.After(catchUpInterval)
 		}

@@ -33,13 +33,13 @@ func (f *fsm) Apply(log *raft.Log) any {
 		return nil
 	}
 	f.r.compactor.Applied(log)
-	results, err := f.r.hooks.apply(log.Data)
+	results, err := f.r.machine.Apply(log.Data)
 	if err != nil {
 		// Raft ignores this error and would acknowledge entries that are not applied, so the node fails instead.
 		f.r.Fail(fmt.Errorf("applying log entry %d: %w", log.Index, err))
 		return err
 	}
-	f.r.hooks.noticed(log, f.r.machine.Commands(), f.r.machine.Notices())
+	f.r.hooks.applied(log, f.r.machine.Commands(), f.r.machine.Notices())
 	f.r.coalescer.complete(log.Data, results)
 	f.r.checkSettings()
 	return results

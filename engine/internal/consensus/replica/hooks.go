@@ -26,8 +26,7 @@ type Observer interface {
 // hooks holds the callbacks of the features and the observer. They do not change after Start.
 type hooks struct {
 	features []feature.Hooks
-	admit    []func(cmd []byte) ([]byte, *kv.Result, error)
-	apply    feature.ApplyFunc
+	admit    []func(cmd []byte) error
 	observer Observer // may be nil
 	// The log ended with this entry when raft started.
 	startTerm, startIndex uint64
@@ -48,9 +47,6 @@ func (r *Replica) Use(h feature.Hooks) {
 	if h.Admit != nil {
 		r.hooks.admit = append(r.hooks.admit, h.Admit)
 	}
-	if h.WrapApply != nil {
-		r.hooks.apply = h.WrapApply(r.hooks.apply)
-	}
 }
 
 // SetObserver sets the observer of the log. It must be called before Start.
@@ -67,10 +63,13 @@ func (r *Replica) startHooks() {
 	}
 }
 
-func (h *hooks) noticed(log *raft.Log, commands []kv.Run, notices []kv.Notice) {
+func (h *hooks) applied(log *raft.Log, commands []kv.Run, notices []kv.Notice) {
 	replayed := log.Index <= h.startIndex && log.Term <= h.startTerm // a later leader may have replaced the end
 	entry := feature.Entry{Term: log.Term, Index: log.Index, At: log.AppendedAt, Replayed: replayed}
 	for i := range h.features {
+		if applied := h.features[i].Applied; applied != nil {
+			applied()
+		}
 		if changed := h.features[i].Changed; changed != nil && len(commands) > 0 {
 			changed(entry, commands)
 		}

@@ -54,6 +54,12 @@ func (l *testLeader) Restore(in io.ReadCloser) error      { return (&fsm{l.Repli
 // newTestLeader starts raft. Call elect to make it the leader. Both must run in a synctest bubble.
 func newTestLeader(t *testing.T) *testLeader {
 	t.Helper()
+	return newTestLeaderAt(t, kv.LatestLevel())
+}
+
+// newTestLeaderAt is newTestLeader with a log that sets the format level.
+func newTestLeaderAt(t *testing.T, level uint64) *testLeader {
+	t.Helper()
 	a, b := raftnettest.NewPipes("a"), raftnettest.NewPipes("b")
 	a.To, b.To = b, a
 	log := hclog.NewNullLogger()
@@ -77,7 +83,7 @@ func newTestLeader(t *testing.T) *testLeader {
 	if err := raft.BootstrapCluster(rc, logs, logs, snaps, r.trans, servers); err != nil {
 		t.Fatal(err)
 	}
-	err := logs.StoreLog(&raft.Log{Index: 2, Term: 1, Data: kv.AppendBatchHeader(nil)}) // from an earlier leader
+	err := logs.StoreLog(&raft.Log{Index: 2, Term: 1, Data: kv.AppendBatch(nil, kv.Command{Op: kv.OpLevel, Index: level})}) // from an earlier leader
 	if err != nil {
 		t.Fatal(err)
 	}

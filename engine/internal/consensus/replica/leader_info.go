@@ -134,9 +134,13 @@ func (r *Replica) catchUpLocked(v *LeaderInfo) {
 	}
 }
 
-// catchUp waits until all entries of earlier terms are applied, and then lets the leader serve reads.
+// catchUp waits until all entries of earlier terms are applied, raises older data to the floor, and then lets the leader serve reads.
 func (r *Replica) catchUp(v *LeaderInfo) {
-	if err := r.Wait(r.raft.Barrier(0)); err != nil {
+	err := r.Wait(r.raft.Barrier(0))
+	if err == nil {
+		err = r.raiseToFloor(r.ctx, true)
+	}
+	if err != nil {
 		r.log.Debug("the new leader did not become ready to serve reads", "term", v.Term, "error", err)
 		return
 	}

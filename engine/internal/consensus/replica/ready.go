@@ -9,9 +9,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // maxReadyLag is how many committed entries a ready follower may lack.
@@ -84,27 +81,6 @@ func (r *Replica) AfterOutOfService(f func()) (stop func() bool) {
 func (r *Replica) leaderLossTimeout() time.Duration {
 	t := &r.opts.Timing
 	return max(3*(t.HeartbeatTimeout+t.ElectionTimeout), min(r.opts.RetryWindow, 5*time.Second))
-}
-
-// requireLevel returns contract.ErrLevel if the cluster's level does not allow op. Levels only rise, so the local state is
-// enough to allow an operation. To refuse one it must be as recent as the leader's.
-func (r *Replica) requireLevel(ctx context.Context, op kv.Op, c contract.Consistency) error {
-	if err := contract.CheckLevel(r.machine, op); err == nil || c == contract.Stale {
-		return err
-	}
-	start := time.Now()
-	var level uint64 // 0 if the leader's version does not report it
-	err := r.OnLeader(ctx, func(feature.Leader) error { return nil }, func(ctx context.Context, leader peernet.Peer) (err error) {
-		level, err = r.peers.LeaderLevel(ctx, leader)
-		return err
-	})
-	if err != nil || level >= op.Level() {
-		return err
-	}
-	if err := r.awaitState(ctx, r.opts.RetryWindow-time.Since(start), r.fresh.caughtUp.Load); err != nil {
-		return err
-	}
-	return contract.CheckLevel(r.machine, op)
 }
 
 // readWindow is how long a read waits for a leader. Consul's lock client repeats a failed watch as a consistent read

@@ -103,6 +103,7 @@ type Replica struct {
 
 	fresh       freshness
 	settings    atomic.Uint64          // the index of the settings that were last published
+	leaderLevel atomic.Uint64          // the format level that a leader last reported
 	quarantined atomic.Pointer[string] // the reason
 	failure     atomic.Pointer[error]
 
@@ -149,7 +150,6 @@ func New(o Options, snapshots *raftlog.Snapshots) *Replica {
 		r.running.Locate = o.Endpoint.Address
 	}
 	r.applied = applied.NewTracker(&r.running)
-	r.hooks.apply = r.machine.Apply
 	r.claims.init(o.Quota.Add(r.machine, r.askPrefixReport))
 	r.fresh.init(r.leaderLossTimeout())
 	r.transfers = make(chan *transferRequest)

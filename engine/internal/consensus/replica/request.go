@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // settingsTimeout is how long a change of the settings waits until this node has applied it, so that the client can read it here.
@@ -41,16 +42,11 @@ func (r *Replica) Write(ctx context.Context, cmd kv.Command, relayed Relayed) (k
 	if err := r.serving(ctx, contract.Default); err != nil {
 		return kv.Result{}, err
 	}
-	if err := cmd.ValidateAt(r.machine.Level()); err != nil {
+	if err := cmd.ValidateAt(max(r.machine.Level(), formatlevel.Floor)); err != nil {
 		return kv.Result{}, err
 	}
 	if err := r.requireLevel(ctx, cmd.Op, contract.Default); err != nil {
 		return kv.Result{}, err
-	}
-	if cmd.Op == kv.OpRestoreKeys {
-		if err := r.checkForOlderLeader(ctx, cmd); err != nil {
-			return kv.Result{}, err
-		}
 	}
 	start := time.Now()
 	cmd = cmd.At(r.opts.TimeOfDay())
@@ -91,8 +87,8 @@ func (r *Replica) Read(ctx context.Context, q kv.Query, consistency contract.Con
 		return r.readWhole(ctx, q, consistency)
 	}
 	err := r.serving(ctx, consistency)
-	if err == nil && q.Kind != kv.QueryGet {
-		err = r.requireLevel(ctx, q.Kind.Op(), consistency) // older servers do not support the query
+	if err == nil && q.Kind != kv.QueryGet { // a key reads the same at every level
+		err = r.requireLevel(ctx, q.Kind.Op(), consistency)
 	}
 	if err != nil {
 		return kv.Answer{}, contract.Meta{}, err
@@ -181,7 +177,7 @@ func (r *Replica) deliver(ctx context.Context, c *forward.Call, maybeApplied boo
 		switch reply.Outcome {
 		case forward.OK:
 			c.Release()
-			if reply.Result.Code == kv.CodeDelayed {
+			if reply.Result.Code == kv.CodeDelayed { // only from a leader of the previous release, right after a raise from below level 6
 				if maybeApplied { // an earlier attempt may have acquired the lock, and lost it since
 					return forward.Reply{}, errWindow(kind, maybeApplied)
 				}
@@ -204,8 +200,8 @@ func (r *Replica) deliver(ctx context.Context, c *forward.Call, maybeApplied boo
 	}
 }
 
-// refusal returns the error for the outcome Refused. Older servers reject outcomes that they do not know, so the class of a
-// quota error travels as the prefix of the text, and that of a pending migration as its suffix.
+// refusal returns the error for the outcome Refused. The class of a quota error travels as the prefix of the text, and that of a
+// pending migration as its suffix.
 func refusal(text string) error {
 	if strings.HasPrefix(text, admission.ErrQuota.Error()) {
 		return admission.ParseQuotaError(text)

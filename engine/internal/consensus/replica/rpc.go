@@ -62,9 +62,6 @@ func newLeaderRPC(r *Replica) *leaderRPC {
 		report, err := r.prefixReport()
 		respond(w, report, err)
 	})
-	routes.HandleFunc(http.MethodGet+" "+checksRestoresPath, func(w http.ResponseWriter, _ *http.Request) {
-		respond(w, struct{}{}, nil)
-	})
 	c.server = &http.Server{Handler: routes, ReadHeaderTimeout: peernet.HandshakeTimeout, IdleTimeout: 2 * rpcIdleTimeout, ConnContext: peernet.ConnContext}
 	c.client = &http.Transport{IdleConnTimeout: rpcIdleTimeout, MaxIdleConnsPerHost: maxIdleRPCs, DisableCompression: true}
 	c.client.DialContext = func(ctx context.Context, _, to string) (net.Conn, error) {

@@ -60,7 +60,7 @@ func (r *Replica) Serve(kind forward.Kind, body []byte, to forward.Sink) {
 
 // write admits a command and queues it for the log.
 func (r *Replica) write(cmd []byte, to forward.Sink) {
-	if r.deferWrites.Load() || r.mayMissHistory() {
+	if r.deferWrites.Load() || r.belowFloor() || r.mayMissHistory() {
 		to.Send(&forward.Reply{Outcome: forward.NotLeader})
 		return
 	}
@@ -103,20 +103,10 @@ func (r *Replica) mayMissHistory() bool {
 // has taken it, together with its claim. Otherwise it has replied.
 func (r *Replica) propose(cmd []byte, claim *admission.Claim, to forward.Sink) bool {
 	for _, admit := range r.hooks.admit {
-		admitted, refusal, err := admit(cmd)
-		switch {
-		case errors.Is(err, contract.ErrNotLeader):
-			to.Send(&forward.Reply{Outcome: forward.NotLeader})
-		case err != nil:
+		if err := admit(cmd); err != nil {
 			to.Send(&forward.Reply{Outcome: forward.Refused, Text: err.Error()})
-		case refusal != nil:
-			refusal.Code = kv.CodeDelayed // this refusal bypasses the log, so an earlier attempt may have had a different result
-			to.Send(&forward.Reply{Outcome: forward.OK, Result: *refusal})
-		default:
-			cmd = admitted
-			continue
+			return false
 		}
-		return false
 	}
 	err := r.coalescer.submit(cmd, r.machine.Work(cmd, contract.MaxEntryBytes), claim, to)
 	switch {

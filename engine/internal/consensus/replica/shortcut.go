@@ -18,7 +18,7 @@ import (
 
 // The calls of features, such as session renewals, first try the forwarding connection, where concurrent calls share their
 // system calls. That is only a shortcut: the calls are idempotent, and are repeated over HTTP (rpc.go) unless they get
-// their result promptly. So neither an older leader nor a backlog of writes on that connection can make a session expire.
+// their result promptly. So a backlog of writes on that connection cannot make a session expire.
 
 const (
 	// shortcutTimeout is how long a call waits for its result on the forwarding connection.

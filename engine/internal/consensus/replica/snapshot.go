@@ -114,7 +114,7 @@ func (r *Replica) awaitLeaderState(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if _, _, err := r.Catalog(ctx, contract.Consistent); err != nil && !errors.Is(err, contract.ErrLevel) {
+	if _, _, err := r.Catalog(ctx, contract.Consistent); err != nil {
 		return err
 	}
 	return r.Await(ctx, func() bool { return r.fresh.caughtUp.Load() && r.machine.Index() >= last.Index })

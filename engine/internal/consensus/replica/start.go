@@ -34,9 +34,11 @@ func logCacheEntries(memory int64) int {
 
 // Peers is what a replica needs to know from other servers outside of raft. Package membership implements it.
 type Peers interface {
-	// LeaderLevel returns the format level that a leader has applied, or 0 if its version does not report it.
+	// LeaderLevel returns the format level that a leader has applied.
 	// It returns contract.ErrNotLeader if the server does not lead or cannot be reached.
 	LeaderLevel(ctx context.Context, leader peernet.Peer) (uint64, error)
+	// AllowFloor returns nil if the servers can continue after the level has risen to formatlevel.Floor.
+	AllowFloor(ctx context.Context) error
 }
 
 // Start starts raft as the server with the given ID, and then the hooks. It may be called once.

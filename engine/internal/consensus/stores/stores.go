@@ -29,6 +29,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // ErrOrder means that a store holds the log of another partition than its position selects. Starting anyway would
@@ -72,6 +73,14 @@ func Lock(o Options) (_ *Set, err error) {
 
 // ID returns the ID of the first store.
 func (set *Set) ID() string { return set.stores[0].id.StoreID }
+
+// BelowFloor reports whether the first store has a log that may be below formatlevel.Floor. Otherwise no server of an older
+// release can serve it.
+func (set *Set) BelowFloor() bool {
+	first := set.stores[0]
+	has, err := first.partitions()
+	return first.id.Level < formatlevel.Floor && (len(has) > 0 || err != nil)
+}
 
 // AwaitSetup reports whether the cluster's setup was not known to be complete when this process started.
 func (set *Set) AwaitSetup() bool { return set.stores[0].id.AwaitSetup }

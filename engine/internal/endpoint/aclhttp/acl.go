@@ -75,8 +75,6 @@ func (e *Endpoints) stateFor(w http.ResponseWriter, r *http.Request, p *request.
 	return c.All, err
 }
 
-func requireLevel7(c kv.Catalog) error { return contract.RequireLevel(c.Level(), kv.Level7) }
-
 // changeACL applies the operations atomically. taken is the error message for a name that is already in use.
 func (e *Endpoints) changeACL(ctx context.Context, taken string, ops ...kv.TxnOp) error {
 	cmd, err := kv.ChangeObjects(ops...)

@@ -58,9 +58,6 @@ func (e *Endpoints) Login(w http.ResponseWriter, r *http.Request, p *request.Par
 	if !ok {
 		return fmt.Errorf("%w: auth method %q not found", acl.ErrUnknown, req.AuthMethod)
 	}
-	if err := requireLevel7(c); err != nil {
-		return err
-	}
 	method, err := e.authMethods.Get(&definition)
 	if err != nil {
 		return err
@@ -87,7 +84,7 @@ func (e *Endpoints) Login(w http.ResponseWriter, r *http.Request, p *request.Par
 		return fmt.Errorf("%w: no binding rule of auth method %q grants this identity a service, a node, a templated policy, or an existing role or policy (subject %.200q)",
 			acl.ErrDenied, req.AuthMethod, identity.Subject)
 	}
-	if t.TemplatedPolicies, err = resolveTemplates(c, t.TemplatedPolicies); err != nil {
+	if t.TemplatedPolicies, err = resolveTemplates(t.TemplatedPolicies); err != nil {
 		return err
 	}
 	t.CreateTime, t.Local = time.Now().UTC(), definition.TokenLocality != "global"

@@ -15,7 +15,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/login"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -79,7 +78,7 @@ func (e *Endpoints) AuthMethod(w http.ResponseWriter, r *http.Request, p *reques
 	case exists && (m.Name != was.Name || m.Type != was.Type):
 		return request.BadRequest("Invalid Auth Method: its Name and Type cannot be changed: create another one")
 	}
-	if err := cmp.Or(checkName("Auth Method", m.Name, aclrules.CheckMethodName), contract.RequireLevel(c.Level(), max(kv.Level7, aclrules.MethodLevel(&m)))); err != nil {
+	if err := checkName("Auth Method", m.Name, aclrules.CheckMethodName); err != nil {
 		return err
 	}
 	if _, err := login.Compile(&m); err != nil {
@@ -150,9 +149,6 @@ func (e *Endpoints) BindingRule(w http.ResponseWriter, r *http.Request, p *reque
 		return request.BadRequest("Invalid Binding Rule: its AuthMethod cannot be changed: create another rule")
 	case !found:
 		return request.BadRequest("Invalid Binding Rule: cannot find auth method with name %q", rule.AuthMethod)
-	}
-	if err := contract.RequireLevel(c.Level(), max(kv.Level7, aclrules.BindingLevel(&rule))); err != nil {
-		return err
 	}
 	method, err := e.authMethods.Get(&definition)
 	if err == nil {

@@ -11,7 +11,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -104,15 +103,6 @@ func (e *Endpoints) Policy(w http.ResponseWriter, r *http.Request, p *request.Pa
 	}
 	if err := aclrules.Validate(policy.Rules); err != nil {
 		return request.BadRequest("%v", err)
-	}
-	if err := requireLevel7(c); err != nil && aclrules.Mentions(policy.Rules, aclrules.Enroll) {
-		return err // an older server would deny everything to the policy's tokens
-	}
-	if err := requireLevel7(c); err != nil && aclrules.Repeats(policy.Rules) {
-		return fmt.Errorf("the policy has two rules for one name: %w", err)
-	}
-	if err := contract.RequireLevel(c.Level(), aclrules.RulesLevel(policy.Rules)); err != nil {
-		return fmt.Errorf("the policy has ignored rules, or keys with capital letters: %w", err)
 	}
 	if policy.ID = p.Rest; policy.ID == "" {
 		policy.ID = request.NewID(r.Context())

@@ -103,7 +103,7 @@ func (e *Endpoints) Role(w http.ResponseWriter, r *http.Request, p *request.Para
 	if err := checkIdentities(role.ServiceIdentities, role.NodeIdentities); err != nil {
 		return err
 	}
-	if role.TemplatedPolicies, err = resolveTemplates(c, role.TemplatedPolicies); err != nil {
+	if role.TemplatedPolicies, err = resolveTemplates(role.TemplatedPolicies); err != nil {
 		return err
 	}
 	if role.ID = p.Rest; role.ID == "" {

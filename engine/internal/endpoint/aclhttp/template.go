@@ -5,15 +5,12 @@ package aclhttp
 
 import (
 	"context"
-	"fmt"
 	"net/http"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
@@ -54,13 +51,10 @@ func (e *Endpoints) PreviewTemplate(w http.ResponseWriter, r *http.Request, p *r
 }
 
 // resolveTemplates validates the templated policies of a token or role, and returns their stored form.
-func resolveTemplates(c kv.Catalog, policies []api.ACLTemplatedPolicy) ([]api.ACLTemplatedPolicy, error) {
+func resolveTemplates(policies []api.ACLTemplatedPolicy) ([]api.ACLTemplatedPolicy, error) {
 	policies, err := aclrules.Normalize(policies)
 	if err != nil {
 		return nil, request.BadRequest("%v", err)
-	}
-	if err := contract.RequireLevel(c.Level(), aclrules.TemplatesLevel(policies)); err != nil {
-		return nil, fmt.Errorf("granting a templated policy: %w", err)
 	}
 	return policies, nil
 }

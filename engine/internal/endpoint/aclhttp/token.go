@@ -344,7 +344,7 @@ func completeToken(ctx context.Context, c kv.Catalog, t, was *api.ACLToken, isNe
 	if err := checkIdentities(t.ServiceIdentities, t.NodeIdentities); err != nil {
 		return err
 	}
-	if t.TemplatedPolicies, err = resolveTemplates(c, t.TemplatedPolicies); err != nil {
+	if t.TemplatedPolicies, err = resolveTemplates(t.TemplatedPolicies); err != nil {
 		return err
 	}
 	t.ExpirationTTL = ""

@@ -198,15 +198,6 @@ func sameNode(a, b api.Node) bool {
 	return same
 }
 
-// RequireLevel7 returns contract.ErrLevel if a partition's level is too low for the newer fields of catalog entries.
-func (g *Guard) RequireLevel7(ctx context.Context, partition string) error {
-	state, err := g.newest(ctx, partition)
-	if err != nil {
-		return err
-	}
-	return contract.RequireLevel(state.Level(), kv.Level7)
-}
-
 // mayWriteAsNode checks the token of a client node's own transaction. It passes for any other sender.
 func (g *Guard) mayWriteAsNode(ctx context.Context, state kv.Catalog, ops []kv.TxnOp) error {
 	origin := request.OriginOf(ctx)

@@ -76,9 +76,6 @@ func (g *Guard) UndoPlanner(ctx context.Context, partition string, keys kv.KeySp
 		}
 		return id.Check(acl.Operator, "", acl.Read)
 	})
-	if err == nil {
-		err = contract.RequireLevel(p.history.Level(), kv.OpRevert.Level())
-	}
 	return p, m, err
 }
 

@@ -63,7 +63,7 @@ func (e *Endpoints) Nodes(w http.ResponseWriter, r *http.Request, p *request.Par
 		return request.WriteJSON(w, lookUpNodes(c, address, domain), p.Pretty)
 	}
 	l := listing[api.Node]{
-		key: "catalog/nodes", version: memo.CatalogVersion(c.All, q), decode: func(rows *kv.Instance) api.Node { return rows.Node.Node() },
+		key: "catalog/nodes", version: c.All.Index(q), decode: func(rows *kv.Instance) api.Node { return rows.Node.Node() },
 		catalog: c.All, selection: kv.Selection{Kind: kv.QueryNodes, NodeMeta: p.NodeMeta},
 	}
 	l.sight, err = e.narrow(r.Context(), p, c, lists.NodeSightOf(c.ID), nodeScope(c.All))
@@ -185,7 +185,7 @@ func serveInstances[T any](e *Endpoints, w http.ResponseWriter, r *http.Request,
 	if err != nil {
 		return err
 	}
-	l.key, l.version = memo.Key(l.key, p.Rest), memo.CatalogVersion(c.All, q)
+	l.key, l.version = memo.Key(l.key, p.Rest), c.All.Index(q)
 	l.catalog = c.All
 	l.sight, err = e.narrow(r.Context(), p, c, lists.SightOf(c.ID), scope{kv.QueryService, p.Rest, l.version})
 	if err != nil {

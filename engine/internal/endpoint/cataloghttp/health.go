@@ -87,7 +87,7 @@ func (e *Endpoints) HealthState(w http.ResponseWriter, r *http.Request, p *reque
 	if err != nil {
 		return err
 	}
-	ctx, version := r.Context(), memo.CatalogVersion(c.All, q)
+	ctx, version := r.Context(), c.All.Index(q)
 	l := listing[api.HealthCheck]{
 		key: memo.Key("health/state", p.Rest), version: version, decode: decodeCheck,
 		catalog: c.All, selection: kv.Selection{Kind: kv.QueryChecks, Status: p.Rest, NodeMeta: p.NodeMeta},

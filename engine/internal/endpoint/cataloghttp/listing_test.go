@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -66,37 +65,5 @@ func TestOnlyChangesAreDecoded(t *testing.T) {
 	}
 	if decoded := read(false); !slices.Equal(decoded, []string{"n7"}) {
 		t.Errorf("a read with the changed instance decoded %d", len(decoded))
-	}
-}
-
-// TestStandInIsNotServedAfterRaise fails if the version of a response is only its index.
-func TestStandInIsNotServedAfterRaise(t *testing.T) {
-	standIn, replicated := machine{kv.New()}, machine{kv.New()}
-	if _, err := replicated.Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpLevel, Index: kv.LatestLevel()})); err != nil {
-		t.Fatal(err)
-	}
-	e := &Endpoints{node: new(request.Node), cache: memo.New(memo.Config{})}
-	for i, m := range []machine{standIn, replicated} {
-		name := fmt.Sprint("name", i)
-		cmd, err := kv.Register(&api.CatalogRegistration{
-			Node: name, Address: "10.0.0.1", Service: &api.NodeService{ID: "web", Service: "web", Tags: []string{name}},
-			Check: &api.HealthCheck{Node: name, CheckID: "up", ServiceID: "web", Status: api.HealthPassing},
-		})
-		if err == nil {
-			_, err = m.Apply(kv.AppendBatch(nil, cmd))
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
-		e.source = m
-		for _, tc := range []struct {
-			route, rest string
-			serve       request.Handler
-		}{{"nodes", "", e.Nodes}, {"services", "", e.Services}, {"service", "web", e.HealthService}, {"state", api.HealthAny, e.HealthState}} {
-			w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "/", nil)
-			if err := tc.serve(w, r, &request.Params{Rest: tc.rest}); err != nil || !strings.Contains(w.Body.String(), name) {
-				t.Errorf("%s: got %s, %v, want %s in it", tc.route, w.Body, err, name)
-			}
-		}
 	}
 }

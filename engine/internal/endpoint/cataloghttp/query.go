@@ -90,23 +90,9 @@ func (e *Endpoints) Query(w http.ResponseWriter, r *http.Request, p *request.Par
 	return request.WriteJSON(w, []*api.PreparedQuery{queryForResponse(c, q)}, p.Pretty)
 }
 
-// preparedQueries returns the catalog view that holds the prepared queries. It fails if the partition's level does not
-// support them yet.
+// preparedQueries returns the catalog view that holds the prepared queries.
 func (e *Endpoints) preparedQueries(w http.ResponseWriter, r *http.Request, p *request.Params) (acl.ReadableCatalog, error) {
-	if err := e.allowsQueries(r, p); err != nil {
-		return acl.ReadableCatalog{}, err
-	}
 	return e.source.Catalog(w, r, p, kv.Query{Kind: kv.QueryPrepared})
-}
-
-// allowsQueries returns an error if the partition's level does not support prepared queries. It checks the local state
-// first.
-func (e *Endpoints) allowsQueries(r *http.Request, p *request.Params) error {
-	_, _, err := e.guard.Read(r.Context(), p.Partition, kv.Query{Kind: kv.QueryPrepared}, contract.Stale)
-	if c := p.Consistency(); c != contract.Stale && (errors.Is(err, contract.ErrRefused) || errors.Is(err, contract.ErrNotReady)) { // the node may lag
-		_, _, err = e.guard.Read(r.Context(), p.Partition, kv.Query{Kind: kv.QueryPrepared}, c)
-	}
-	return err
 }
 
 // preparedQueriesNow is like preparedQueries but never blocks.
@@ -263,9 +249,6 @@ func (e *Endpoints) storedQuery(r *http.Request, p *request.Params) (kv.Object, 
 
 // newest returns the catalog with all acknowledged writes, to prepare a write.
 func (e *Endpoints) newest(r *http.Request, p *request.Params) (kv.Catalog, error) {
-	if err := e.allowsQueries(r, p); err != nil {
-		return kv.Catalog{}, err
-	}
 	c, _, err := e.guard.Catalog(r.Context(), p.Partition, contract.Default)
 	return c.All, err // unfiltered, because the write itself is authorized later
 }

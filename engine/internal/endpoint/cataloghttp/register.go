@@ -9,7 +9,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
@@ -90,10 +89,6 @@ func (e *Endpoints) Register(w http.ResponseWriter, r *http.Request, p *request.
 		return request.Failed("Must provide address if SkipNodeUpdate is not set")
 	case reg.Service != nil && reg.Service.Service == "":
 		return request.Failed("Must provide service name (Service.Service) when service ID is provided")
-	case catalog.NeedsLevel7(reg.Locality, reg.Service):
-		if err := e.guard.RequireLevel7(r.Context(), p.Partition); err != nil {
-			return err
-		}
 	}
 	reg.Datacenter = e.node.Datacenter
 	cmd, err := kv.Register(&reg)

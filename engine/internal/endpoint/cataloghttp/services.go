@@ -28,7 +28,7 @@ func (e *Endpoints) Services(w http.ResponseWriter, r *http.Request, p *request.
 	if address, _, _ := dnsLookup(r); address.IsValid() {
 		return request.WriteJSON(w, lookUpServices(c, address), p.Pretty)
 	}
-	ctx, version := r.Context(), memo.CatalogVersion(c.All, q)
+	ctx, version := r.Context(), c.All.Index(q)
 	instances, nodes, err := e.serviceListSights(ctx, p, c, version)
 	if err != nil {
 		return err

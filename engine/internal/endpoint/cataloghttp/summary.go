@@ -30,12 +30,12 @@ func (e *Endpoints) HealthSummary(w http.ResponseWriter, r *http.Request, p *req
 	if err != nil {
 		return err
 	}
-	services := memo.CatalogVersion(c.All, kv.Query{Kind: kv.QueryServices}.And(kv.QueryNodes))
+	services := c.All.Index(kv.Query{Kind: kv.QueryServices}.And(kv.QueryNodes))
 	sight, err := e.narrow(r.Context(), p, c, lists.SightOf(c.ID), scope{kind: kv.QueryServices, version: services})
 	if err != nil {
 		return err
 	}
-	key, version := memo.Key(p.Partition, "health/summary", sight.Nodes, sight.Services), memo.CatalogVersion(c.All, q)
+	key, version := memo.Key(p.Partition, "health/summary", sight.Nodes, sight.Services), c.All.Index(q)
 	body, err := memo.Get(r.Context(), e.cache, key, version, func(ctx context.Context, _ *memo.Body) (*memo.Body, int, error) {
 		work := cpugate.Begin(ctx)
 		defer work.Done()

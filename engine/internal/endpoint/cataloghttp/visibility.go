@@ -38,7 +38,7 @@ type scope struct {
 }
 
 func nodeScope(c kv.Catalog) scope {
-	return scope{kind: kv.QueryNodes, version: memo.CatalogVersion(c, kv.Query{Kind: kv.QueryNodes})}
+	return scope{kind: kv.QueryNodes, version: c.Index(kv.Query{Kind: kv.QueryNodes})}
 }
 
 // members are one version of the names in a scope.

@@ -4,12 +4,10 @@
 package kvhttp
 
 import (
-	"errors"
 	"net/http"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -36,9 +34,6 @@ func (e *Endpoints) Edit(w http.ResponseWriter, r *http.Request, p *request.Para
 		return err
 	}
 	res, err := e.applyRestore(r.Context(), p.Partition, cmd)
-	if errors.Is(err, contract.ErrLevel) { // a client must tell this from a conflict
-		return request.Error(http.StatusNotImplemented, err.Error())
-	}
 	if err != nil {
 		return err
 	}

@@ -27,7 +27,7 @@ const (
 )
 
 var errHistoryOff = request.Error(http.StatusConflict,
-	"the history of keys is disabled. To record changes from now on, set "+settings.History+" to true, which requires format level 14")
+	"the history of keys is disabled. To record changes from now on, set "+settings.History+" to true")
 
 var actionNames = map[kv.Action]api.KVAction{
 	kv.ActionSet: api.KVSet, kv.ActionLock: api.KVLock, kv.ActionUnlock: api.KVUnlock,
@@ -88,7 +88,7 @@ func (e *Endpoints) History(w http.ResponseWriter, r *http.Request, p *request.P
 			}
 			out.Revisions, last = append(out.Revisions, revision), position
 		}
-		out.CanUndo = history.Level() >= kv.OpRevert.Level()
+		out.CanUndo = true
 		if query.Has("latest-deletion") {
 			out.LatestDeletion = latestDeletion(history, keys, p.Partition, pace.step)
 		}

@@ -4,15 +4,12 @@
 package kvhttp
 
 import (
-	"context"
 	"fmt"
 	"net/http"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -36,9 +33,6 @@ func (e *Endpoints) Restore(w http.ResponseWriter, r *http.Request, p *request.P
 		return err
 	}
 	if err := when.checkPast(history); err != nil {
-		return err
-	}
-	if err := contract.RequireLevel(history.Level(), kv.OpRevert.Level()); err != nil && len(selected.ExceptKeys) > 0 {
 		return err
 	}
 	if r.Method == http.MethodPut {
@@ -90,41 +84,15 @@ func (e *Endpoints) restore(w http.ResponseWriter, r *http.Request, p *request.P
 	if len(s.ExceptKeys) > 0 {
 		authz.AuditDetail(ctx, "except_keys", fmt.Sprintf("%q", s.ExceptKeys))
 	}
-	var done api.KVRestored
-	if history.Level() < kv.OpRevert.Level() {
-		done, err = e.restoreInStateMachine(ctx, p, kv.RestorePoint{Keys: s.Keys, Except: s.Except, At: at}, index)
-	} else {
-		done, err = e.revert(ctx, p.Partition, &s, func(pace kv.Pace) (kv.Plan, error) {
-			plan, covered := history.PlanRestore(s, at, pace)
-			if !covered {
-				return plan, restoreRefusal(kv.CodeNoHistory, "")
-			}
-			return plan, restoreRefusal(history.Obstacle(plan.Differences, index, pace))
-		})
-	}
+	done, err := e.revert(ctx, p.Partition, &s, func(pace kv.Pace) (kv.Plan, error) {
+		plan, covered := history.PlanRestore(s, at, pace)
+		if !covered {
+			return plan, restoreRefusal(kv.CodeNoHistory, "")
+		}
+		return plan, restoreRefusal(history.Obstacle(plan.Differences, index, pace))
+	})
 	if err != nil {
 		return err
 	}
 	return e.report(w, r, p, s.Keys.Key, "to "+formatTime(at), done)
-}
-
-// restoreInStateMachine is the restore of a partition below level 16. Other writes wait for it.
-func (e *Endpoints) restoreInStateMachine(ctx context.Context, p *request.Params, point kv.RestorePoint, index uint64) (api.KVRestored, error) {
-	res, err := e.applyRestore(ctx, p.Partition, kv.RestoreKeys(point, index))
-	if err != nil {
-		return api.KVRestored{}, err
-	}
-	done, err := kv.DecodeRestored(res.Message)
-	if err != nil {
-		return api.KVRestored{}, err
-	}
-	out := restoredOf(done, res.Index)
-	if history, _, err := e.guard.History(ctx, p.Partition, point.Keys, p.Consistency()); err == nil { // the restore has succeeded either way
-		point.At = done.Before
-		out.Final, _ = paced(ctx, func(pace kv.Pace) (bool, error) {
-			gaps, _ := history.Gaps(point, pace)
-			return len(gaps) > 0 || !history.Enabled(), nil
-		})
-	}
-	return out, nil
 }

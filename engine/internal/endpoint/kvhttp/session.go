@@ -110,8 +110,8 @@ func (e *Endpoints) session(ctx context.Context, req *sessionRequest, partition 
 		s.ServiceChecks = append(s.ServiceChecks, c.ID)
 	}
 	s.Node = cmp.Or(s.Node, e.node.Name())
-	// The state machine decides whether the checks are passing. Their existence is verified here, because a partition
-	// at an older level accepts any name.
+	// The state machine decides whether the checks are passing. Their existence is verified here, so that the
+	// error names the missing one.
 	others := slices.DeleteFunc(slices.Concat(s.NodeChecks, s.ServiceChecks), func(id string) bool { return id == contract.SerfHealth })
 	there, err := e.isServer(partition, s.Node)
 	if err != nil || there && len(others) == 0 {

@@ -60,7 +60,6 @@ func (e *Endpoints) Txn(w http.ResponseWriter, r *http.Request, p *request.Param
 	all := make([]kv.TxnOp, 0, len(ops))
 	var refused kv.TxnResult
 	var warnings []string
-	newFields := false
 	cmd := kv.Command{Op: kv.OpTxn}
 	for i, o := range ops {
 		if o.KV == nil {
@@ -72,7 +71,7 @@ func (e *Endpoints) Txn(w http.ResponseWriter, r *http.Request, p *request.Param
 				refused.Errors = append(refused.Errors, kv.TxnError{Op: i, What: why})
 			}
 			warnings = append(warnings, o.Warnings...)
-			all, newFields = append(all, op), newFields || o.NeedsLevel7()
+			all = append(all, op)
 			cmd.Op = kv.OpCatalog
 			continue
 		}
@@ -97,11 +96,6 @@ func (e *Endpoints) Txn(w http.ResponseWriter, r *http.Request, p *request.Param
 	cmd.Value = kv.AppendTxn(nil, all)
 	if err := cmd.ValidateAt(kv.LatestLevel()); err != nil { // the replica checks the level of its partition
 		return err
-	}
-	if newFields {
-		if err := e.guard.RequireLevel7(r.Context(), p.Partition); err != nil {
-			return err
-		}
 	}
 	var answer []byte
 	writes := slices.ContainsFunc(all, func(o kv.TxnOp) bool { return o.Verb.Writes() })

@@ -9,7 +9,6 @@ import (
 	"fmt"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -65,11 +64,6 @@ func (o *TxnOp) Scopes() (all []Scope) {
 		all = append(all, o.Check.Check.Scope)
 	}
 	return all
-}
-
-// NeedsLevel7 reports whether the operation has fields that older servers drop.
-func (o *TxnOp) NeedsLevel7() bool {
-	return o.Node != nil && catalog.NeedsLevel7(o.Node.Node.Locality, nil) || o.Service != nil && catalog.NeedsLevel7(nil, &o.Service.Service.NodeService)
 }
 
 // Row converts a catalog operation. If the operation is invalid, refused holds Consul's error message.

@@ -67,33 +67,12 @@ func (bs *Backups) run(ctx context.Context, r io.Reader, restore *restore) error
 		if err := admission.CheckRestore(restore.size, restore.usage, restore.memory); err != nil {
 			return err
 		}
-		switch e.Key {
-		case "": // older servers would mistake the row for a key, or not know its table
-			if err := contract.RequireLevel(l.replica.State().Level(), kv.LevelOfRow(e)); err != nil {
-				return err
-			}
-			if kv.IsBootstrap(e) {
-				l.hasBootstrap = true
-			}
-		default:
-			if len(e.Value) > kv.MaxValueBytes {
-				if err := contract.RequireLevel(l.replica.State().Level(), kv.Level11); err != nil {
-					return fmt.Errorf("the value of %.80q has %d bytes: %w", e.Key, len(e.Value), err)
-				}
-			}
-			if err := l.endRows(ctx); err != nil {
-				return err
-			}
-		}
 		return l.add(ctx, encoded)
 	}})
 	if errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrForeign) || errors.Is(err, backup.ErrVersion) {
 		err = fmt.Errorf("%w: %w", contract.ErrBadArchive, err)
 	}
 	for _, l := range restore.loads {
-		if err == nil {
-			err = l.endRows(ctx)
-		}
 		if err == nil {
 			err = l.flush(ctx, true)
 		}
@@ -165,21 +144,13 @@ func (r *restore) begin(ctx context.Context, m *backup.Meta) error {
 		if err != nil {
 			return fmt.Errorf("%w: specify one of them to restore only that partition", err)
 		}
-		// The level is replicated through the log, so it is current once the barrier is applied.
+		// The number of keys is current once the barrier is applied.
 		res, err := p.Apply(ctx, kv.Command{Op: kv.OpBarrier})
 		if err != nil {
 			return err
 		}
 		if err := p.Await(ctx, func() bool { return p.State().Index() >= res.Index }); err != nil {
 			return err
-		}
-		if err := contract.CheckLevel(p.State(), kv.OpLoad); err != nil {
-			return err
-		}
-		if r.options.KeepACLs && (part.Name == "" || part.Name == r.opts.Partitions[0]) {
-			if err := contract.CheckLevel(p.State(), kv.OpExpireDelay); err != nil { // kv.KeepACLs has the same level
-				return fmt.Errorf("keeping the ACLs: %w", err)
-			}
 		}
 		if keys := p.State().Keys(); keys > 0 && r.options.OnlyEmpty {
 			if r.closed != nil {
@@ -238,22 +209,6 @@ type load struct {
 	started        bool
 	lastSent       time.Time // when the last command was applied
 	restore        *restore
-
-	hasBootstrap bool // the archive has the ACL bootstrap record
-	rowsEnded    bool
-}
-
-// endRows is called after the archive's rows, which precede its keys. It adds the cluster's ACL
-// bootstrap record if the archive has none: below level 6 the state machine would drop it.
-func (l *load) endRows(ctx context.Context) error {
-	if l.rowsEnded || l.hasBootstrap {
-		return nil
-	}
-	l.rowsEnded = true
-	if record := l.replica.State().ExportBootstrap(); record != nil {
-		return l.add(ctx, record)
-	}
-	return nil
 }
 
 func (l *load) add(ctx context.Context, encoded []byte) error {

@@ -33,27 +33,13 @@ func Apply(ctx context.Context, r feature.Replica, cmd kv.Command) error {
 	return nil
 }
 
-// Register applies a registration, unless the partition's format level is too low for its fields.
+// Register applies a registration.
 func Register(ctx context.Context, replica feature.Replica, r *api.CatalogRegistration) error {
 	cmd, err := kv.Register(r)
 	if err != nil {
 		return err
 	}
-	if NeedsLevel7(r.Locality, r.Service) {
-		all, _, err := replica.Catalog(ctx, contract.Default)
-		if err == nil {
-			err = contract.RequireLevel(all.Level(), kv.Level7)
-		}
-		if err != nil {
-			return err
-		}
-	}
 	return Apply(ctx, replica, cmd)
-}
-
-// NeedsLevel7 reports whether a node's locality or a service has fields that older servers drop. Both may be nil.
-func NeedsLevel7(node *api.ServiceLocality, s *api.NodeService) bool {
-	return node != nil || s != nil && (s.Locality != nil || len(s.Ports)+len(s.Proxy)+len(s.Connect) > 0)
 }
 
 // Local is the catalog as the services of one server see it. It implements localstate.Catalog.
@@ -80,7 +66,7 @@ func (c Local) Register(ctx context.Context, r api.CatalogRegistration, token st
 	if err != nil {
 		return classify(err)
 	}
-	return classify(Register(ctx, c.Replica, &r))
+	return classify(Apply(ctx, c.Replica, cmd))
 }
 
 // Deregister implements localstate.Catalog.
@@ -111,7 +97,7 @@ func (c Local) authorize(ctx context.Context, token string, cmd kv.Command) erro
 }
 
 func classify(err error) error {
-	if errors.Is(err, admission.ErrQuota) || errors.Is(err, kv.ErrInvalid) || errors.Is(err, contract.ErrLevel) || acl.Refused(err) {
+	if errors.Is(err, admission.ErrQuota) || errors.Is(err, kv.ErrInvalid) || acl.Refused(err) {
 		return &localstate.Rejection{Err: err}
 	}
 	return err
@@ -119,9 +105,6 @@ func classify(err error) error {
 
 // Own implements localstate.Catalog.
 func (c Local) Own(ctx context.Context) (localstate.Listing, error) {
-	if err := contract.CheckLevel(c.Replica.State(), kv.OpCatalog); err != nil {
-		return localstate.Listing{}, err
-	}
 	all, _, err := c.Replica.Catalog(ctx, contract.Default)
 	if err != nil {
 		return localstate.Listing{}, err

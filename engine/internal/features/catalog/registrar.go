@@ -5,11 +5,9 @@ package catalog
 
 import (
 	"context"
-	"errors"
 	"maps"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -25,8 +23,6 @@ import (
 
 // Servers is the membership of the partition.
 type Servers interface {
-	// Members returns the servers as the leader sees them or, for a stale read, as this server last saw them.
-	Members(context.Context, contract.Consistency) (contract.Members, contract.Meta, error)
 	// LastKnown returns the servers as this server last saw them, and a channel that is closed when they change. Their
 	// index is 0 until a leader has reported them.
 	LastKnown() (contract.Members, <-chan struct{})
@@ -43,43 +39,24 @@ type Options struct {
 	Logger hclog.Logger
 }
 
-// A Registrar serves the catalog of a partition and, on the leader, registers the cluster's nodes in it.
+// A Registrar registers the cluster's nodes in the catalog of a partition, on the leader.
 type Registrar struct {
 	replica feature.Replica
 	opts    Options
 
 	missing map[string]time.Time // since when a node of the catalog has had no server; for run only
-
-	mu     sync.Mutex       // held while legacy changes
-	legacy *kv.StateMachine // stands in for the catalog while the format level has none
 }
 
 // registrarTick is the interval at which the leader checks the servers, the catalog's changes and its deadlines.
 const registrarTick = time.Second
 
-// NewRegistrar returns the catalog of a replica. The caller must install its Hooks.
+// NewRegistrar returns the registrar of a replica. The caller must install its Hooks.
 func NewRegistrar(r feature.Replica, o Options) *Registrar {
-	return &Registrar{replica: r, opts: o, legacy: kv.New()}
+	return &Registrar{replica: r, opts: o}
 }
 
 // Hooks returns the hooks to install in the replica.
 func (r *Registrar) Hooks() feature.Hooks { return feature.Hooks{Lead: r.run} }
-
-// supported reports whether the local format level has a catalog.
-func (r *Registrar) supported() bool { return r.replica.State().Level() >= kv.OpCatalog.Level() }
-
-// Read returns the catalog. While the format level has none, it contains only the servers.
-func (r *Registrar) Read(ctx context.Context, c contract.Consistency) (kv.Catalog, contract.Meta, error) {
-	catalog, meta, err := r.replica.Catalog(ctx, c)
-	if !errors.Is(err, contract.ErrLevel) {
-		return catalog, meta, err
-	}
-	all, meta, err := r.opts.Servers.Members(ctx, c)
-	if err != nil {
-		return kv.New().Catalog(), meta, err
-	}
-	return r.standIn(all.Servers).Catalog(), meta, nil
-}
 
 // run reconciles the catalog for one term.
 func (r *Registrar) run(ctx context.Context, l feature.Leader) {
@@ -94,7 +71,7 @@ func (r *Registrar) run(ctx context.Context, l feature.Leader) {
 		}
 		var resume <-chan time.Time
 		members, changed := r.opts.Servers.LastKnown()
-		if members.Index > 0 && members.Term == l.Term() && r.supported() {
+		if members.Index > 0 && members.Term == l.Term() {
 			start := time.Now()
 			if err := r.reconcile(ctx, l, nodes, members.Servers, pool, ticked); err != nil { // the next round retries
 				r.opts.Logger.Debug("not all nodes are registered in the catalog yet", "error", err)
@@ -282,33 +259,6 @@ func (r *Registrar) gracePeriod(now time.Time) func(node string) bool {
 		}
 		r.missing[node] = since
 		return now.Sub(since) < failAfter
-	}
-}
-
-// standIn returns the catalog of a partition whose level has none. It contains only the servers.
-func (r *Registrar) standIn(servers []contract.Member) *kv.StateMachine {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	if cmds := r.due(r.legacy, servers, (*plan).deregister); len(cmds) > 0 {
-		_, _ = r.legacy.Apply(kv.AppendBatch(nil, cmds...)) // built by this binary, so valid
-	}
-	return r.legacy
-}
-
-// Wait is kv.StateMachine.Wait for a query of the catalog that Read returns.
-func (r *Registrar) Wait(ctx context.Context, q kv.Query, after uint64) (uint64, error) {
-	if r.supported() {
-		return r.replica.State().Wait(ctx, q, after)
-	}
-	for {
-		members, _ := r.opts.Servers.LastKnown()
-		m := r.standIn(members.Servers)
-		bound, cancel := context.WithTimeout(ctx, registrarTick)
-		seen, err := m.Wait(bound, q, after)
-		cancel()
-		if err == nil || ctx.Err() != nil || r.supported() {
-			return seen, ctx.Err()
-		}
 	}
 }
 

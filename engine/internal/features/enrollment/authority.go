@@ -19,7 +19,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/authority"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
@@ -60,8 +59,6 @@ const (
 	// settleTime is the shortest delay between two checks.
 	settleTime = 100 * time.Millisecond
 )
-
-var errAuthorityLevel = fmt.Errorf("it does not have the key of its CA, and signing without that key needs format level %d", formatlevel.V17)
 
 // An Authority is the enrollment authority of this server. It creates and replaces it, retires the authorities of removed servers, and
 // drops those whose certificates have expired. The key exists only in this value and in KeyFile.
@@ -105,7 +102,7 @@ func (a *Authority) Run(ctx context.Context) {
 			idle = retryEvery
 		default:
 			pause, idle = retryEvery, 0
-			if a.failure.Swap(&err) == nil && !errors.Is(err, errAuthorityLevel) { // a new cluster has not raised its level yet
+			if a.failure.Swap(&err) == nil {
 				a.opts.Logger.Warn("this server cannot issue the certificates of client nodes", "error", err)
 			}
 		}
@@ -123,9 +120,6 @@ func (a *Authority) maintain(ctx context.Context) error {
 	terms, signs := a.opts.Issuer.Delegation()
 	a.noteOpen(signs && terms.Open && !a.opts.EncryptsGossip && a.admitsAnonymous(ctx))
 	state := a.opts.Replica.State()
-	if signs && state.Level() < formatlevel.V17 {
-		return errAuthorityLevel
-	}
 	if a.held == nil {
 		a.held = new(readKey(a.opts.Dir))
 	}
@@ -259,17 +253,10 @@ func (a *Authority) Problem() *api.Problem {
 	if failure == nil {
 		return nil
 	}
-	p := &api.Problem{
+	return &api.Problem{
 		Kind: string(health.Certificate), What: "the server cannot issue the certificates of client nodes", Why: (*failure).Error(),
 		Next: "Check the disk of its data directory. If there are too many authorities, run holdfast tls authority rotate -drop",
 	}
-	if errors.Is(*failure, errAuthorityLevel) {
-		if a.opts.Replica.State().Level() >= formatlevel.V17 {
-			return nil
-		}
-		p.Next = "Upgrade all servers, and run holdfast operator level -raise"
-	}
-	return p
 }
 
 // Status returns the server's authority, or nil if it has none. a may be nil.

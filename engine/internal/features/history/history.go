@@ -107,9 +107,6 @@ func (k *Keeper) lead(ctx context.Context, l feature.Leader) {
 
 func (k *Keeper) update(ctx context.Context, t *term) error {
 	state := k.replica.State()
-	if state.Level() < kv.OpHistory.Level() {
-		return nil
-	}
 	// After a restart, the settings are outdated until the default partition has replayed its log.
 	if k.opts.Default != k.replica {
 		if err := k.opts.Default.Readable(ctx); err != nil {
@@ -174,7 +171,7 @@ func (k *Keeper) Await(ctx context.Context) {
 	defer cancel()
 	state, wanted := k.replica.State(), configOf(k.opts.Default.State().Settings())
 	_ = k.replica.Await(ctx, func() bool { // the settings have changed either way
-		return state.Level() < kv.OpHistory.Level() || wanted.selects(state.History().Policy())
+		return wanted.selects(state.History().Policy())
 	})
 }
 

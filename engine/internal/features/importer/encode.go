@@ -55,8 +55,7 @@ func (e *encoder) checkRule(ctx context.Context, r *api.ACLBindingRule) error {
 
 // encode validates an object, and returns the operation that stores it as the HTTP API would.
 func (e *encoder) encode(ctx context.Context, o *migrateproto.Object) (kv.TxnOp, error) {
-	_, invalid := aclrules.Normalize(o.TemplatedPolicies())
-	if err := cmp.Or(invalid, o.CheckLevel(e.state.Level())); err != nil {
+	if _, err := aclrules.Normalize(o.TemplatedPolicies()); err != nil {
 		return kv.TxnOp{}, err
 	}
 	if o.Secret != "" && acl.HashSecret(o.Secret) != o.SecretHash {

@@ -81,22 +81,18 @@ func (mig *Migration) Hooks() feature.Hooks {
 }
 
 // admit refuses writes of keys that a lagging server forwards. The migration would mistake them for its own.
-func (mig *Migration) admit(cmd []byte) ([]byte, *kv.Result, error) {
+func (mig *Migration) admit(cmd []byte) error {
 	switch kv.OpOf(cmd) {
 	case kv.OpPut, kv.OpCAS, kv.OpDelete, kv.OpDeleteCAS, kv.OpDeleteTree, kv.OpLock, kv.OpUnlock, kv.OpTxn, kv.OpSwitch, kv.OpRestoreKeys, kv.OpRevert:
-		if err := cmp.Or(mig.Err(), mig.WriteErr()); err != nil {
-			return nil, nil, err
-		}
+		return cmp.Or(mig.Err(), mig.WriteErr())
 	case kv.OpObjects, kv.OpCatalog:
 		if mig.WriteErr() != nil {
-			return cmd, nil, mig.admitWhileReturning(cmd)
+			return mig.admitWhileReturning(cmd)
 		}
 	case kv.OpSession: // a migration creates sessions in a closed cluster
-		if err := mig.WriteErr(); err != nil {
-			return nil, nil, err
-		}
+		return mig.WriteErr()
 	}
-	return cmd, nil, nil
+	return nil
 }
 
 // admitRead refuses reads of keys that a lagging server forwards. Servers use the empty key to compare their progress.
@@ -193,9 +189,6 @@ func catalogIndex(m *kv.StateMachine) uint64 {
 func (mig *Migration) current(ctx context.Context, run uint64) (*kv.StateMachine, *kv.Object, error) {
 	m, err := mig.state(ctx)
 	if err != nil {
-		return nil, nil, err
-	}
-	if err := contract.RequireLevel(m.Level(), kv.Level7); err != nil {
 		return nil, nil, err
 	}
 	o, _ := m.Catalog().Object(kv.ACL, recordName)

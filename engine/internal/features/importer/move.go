@@ -16,7 +16,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
@@ -131,9 +130,6 @@ func afterStep(move migrateproto.Move, closed bool, step *migrateproto.Step, now
 func (mig *Migration) Step(ctx context.Context, step migrateproto.Step) (migrateproto.Move, error) {
 	m, err := mig.state(ctx)
 	if err != nil {
-		return migrateproto.Move{}, err
-	}
-	if err := contract.RequireLevel(m.Level(), formatlevel.V17); err != nil {
 		return migrateproto.Move{}, err
 	}
 	catalog := m.Catalog()

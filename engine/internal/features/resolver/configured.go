@@ -180,6 +180,6 @@ func (a *Resolver) Problem() *api.Problem {
 	}
 	return &api.Problem{
 		Kind: string(health.Unenforced), What: "the acl block is enforced by this server, but not by the whole cluster", Why: (*err).Error(),
-		Next: "After an upgrade of all servers, run holdfast operator level -raise, with the token of acl.tokens.initial_management",
+		Next: "Remove the cause. The server keeps trying to write the block",
 	}
 }

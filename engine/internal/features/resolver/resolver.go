@@ -189,7 +189,7 @@ func (a *Resolver) Who(ctx context.Context, secret string) (*acl.Identity, error
 		if id, err := a.authority.Resolve(a.state(), secret, m.allows); err == nil {
 			return id, nil
 		}
-		if a.opts.Config.IsInitialManagement(secret) && a.initialTokenMissing() { // the level may not allow tokens yet
+		if a.opts.Config.IsInitialManagement(secret) && a.initialTokenMissing() { // it may not be written yet
 			return acl.Manager(acl.InitialManagementName), nil
 		}
 	}

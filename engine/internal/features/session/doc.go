@@ -5,7 +5,6 @@
 // tables of the state machine (package kv), which has no clock.
 //
 // The leader invalidates a session whose TTL has expired or whose node has failed (expirer.go), and renews sessions in
-// its memory. A new leader restarts all TTLs, but from format level 8 on only the first election after a renewal has that
-// effect (idle.go). Every server runs a timer for each lock delay, and the leader removes the delay with a log entry
-// (timers.go). Below format level 6 the leader enforces lock delays itself (delays.go).
+// its memory. A new leader restarts all TTLs, but only the first election after a renewal has that effect (idle.go). Every
+// server runs a timer for each lock delay, and the leader removes the delay with a log entry (timers.go).
 package session

@@ -31,9 +31,6 @@ const (
 // runIdleTimers starts and advances the idle timers for one term. It returns once no timer runs.
 func (m *Manager) runIdleTimers(ctx context.Context, l feature.Leader, since time.Time) {
 	state := m.replica.State()
-	if state.Level() < kv.Level8 {
-		return
-	}
 	sessions := state.Sessions("")
 	for hasTTL := slices.ContainsFunc(sessions, func(s kv.Session) bool { return s.TTLValue > 0 }); hasTTL; {
 		if l.Propose(ctx, kv.StartIdleSessions()) == nil {

@@ -24,20 +24,19 @@ type Manager struct {
 	replica feature.Replica
 	log     hclog.Logger
 	expirer expirer
-	delays  delays
+	delays  delayTimers
 }
 
 // New returns the session manager of a replica. The caller must install its Hooks.
 func New(r feature.Replica, log hclog.Logger) *Manager {
-	return &Manager{replica: r, log: log, delays: delays{state: r.State()}}
+	return &Manager{replica: r, log: log}
 }
 
 // Hooks returns the hooks to install in the replica.
 func (m *Manager) Hooks() feature.Hooks {
 	return feature.Hooks{
-		Run: m.expireDelays, Lead: m.expireSessions, WrapApply: m.delays.wrap,
-		Admit:    func(cmd []byte) ([]byte, *kv.Result, error) { return m.delays.screenLocks(cmd, m.leads) },
-		Restored: func() { m.delays.timers.Start(m.replica.State().LockDelays()...) },
+		Run: m.expireDelays, Lead: m.expireSessions, Applied: m.timeDelays,
+		Restored: func() { m.delays.Start(m.replica.State().LockDelays()...) },
 		Routes: map[string]feature.Route{
 			"PUT /sessions/{id}/renew": func(l feature.Leader, r *http.Request) (any, error) {
 				return m.renew(r.Context(), l, r.PathValue("id"))
@@ -45,8 +44,6 @@ func (m *Manager) Hooks() feature.Hooks {
 		},
 	}
 }
-
-func (m *Manager) leads() bool { return m.replica.Status().Leader != nil }
 
 // Renew restarts the TTL of a session. It returns contract.ErrNoSession if the session is gone.
 func (m *Manager) Renew(ctx context.Context, id string) (s kv.Session, err error) {
@@ -136,9 +133,18 @@ func (m *Manager) lastSeen(l feature.Leader, node string) time.Time {
 	return at
 }
 
+// timeDelays starts the timers of the lock delays that an entry has caused. The state machine keeps none below level 6.
+func (m *Manager) timeDelays() {
+	for _, e := range m.replica.State().TakeEnded() {
+		if e.Index != 0 {
+			m.delays.Start(e)
+		}
+	}
+}
+
 // expireDelays runs the timers on every server, so that a new leader can expire the lock delays on time.
 func (m *Manager) expireDelays(ctx context.Context) {
-	m.delays.timers.Run(ctx.Done(), m.replica.State(), func(cmds ...kv.Command) error {
+	m.delays.Run(ctx.Done(), m.replica.State(), func(cmds ...kv.Command) error {
 		if l := m.replica.Status().Leader; l != nil {
 			return l.Propose(ctx, cmds...)
 		}

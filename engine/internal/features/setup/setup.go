@@ -130,7 +130,7 @@ type record struct {
 // RecordRestore marks everything that the cluster holds as restored. It does nothing once the cluster is open.
 func (m *Manager) RecordRestore(ctx context.Context) error {
 	indexes, err := m.indexes(ctx)
-	if err != nil || !m.Pending() || m.replica.State().Level() < kv.OpObjects.Level() {
+	if err != nil || !m.Pending() {
 		return err
 	}
 	text, err := json.Marshal(record{m.opts.ClusterID, indexes})
@@ -180,12 +180,7 @@ func (m *Manager) Complete(ctx context.Context, settings map[string]*string) (kv
 	if err := m.Require(ctx); err != nil {
 		return kv.Result{}, err
 	}
-	all := map[string]*string{}
-	if m.replica.State().Level() >= kv.Level9 {
-		all[kv.SettingRestrictBootstrap] = new("true")
-	}
-	if maps.Copy(all, settings); len(all) == 0 { // a command must name a setting: reset one that was never set
-		all[kv.SettingMaxSyncDuration] = nil
-	}
+	all := map[string]*string{kv.SettingRestrictBootstrap: new("true")}
+	maps.Copy(all, settings)
 	return m.replica.Apply(ctx, kv.Command{Op: kv.OpSettings, Settings: all})
 }

@@ -132,22 +132,3 @@ func (c *Claims) awaitsRestoreLocked(share *prefixShare) bool {
 	}
 	return false
 }
-
-// CheckLocally applies the leader's rules to this server's copy of the data, without the writes in flight. It stands in for a
-// leader of release 0.4.0, which expects that the server that receives a restore of keys has checked it.
-func (c *Claims) CheckLocally(cmd []byte) error {
-	claim, err := c.Check(cmd)
-	if claim == nil {
-		return err
-	}
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	for _, share := range claim.shares {
-		freed, _ := c.freedLocked(share)
-		_, growth := c.state.PrefixGrowth(share.prefix, share.sizes)
-		if err := share.check(c.quota.prefixBytes(share.prefix), growth-freed); err != nil {
-			return err
-		}
-	}
-	return nil
-}

@@ -94,11 +94,7 @@ func TestQuotasOfARestoreOfKeys(t *testing.T) {
 				}
 			}
 			restore := p.restoreTo(past)
-			err := p.claims.CheckLocally(kv.AppendCommand(nil, &restore))
-			if (err != nil) != errors.Is(tc.want, ErrQuota) {
-				t.Errorf("the check for an older leader returns %v", err)
-			}
-			_, err = p.try(restore, false)
+			_, err := p.try(restore, false)
 			if !errors.Is(err, tc.want) {
 				t.Errorf("got %v, want %v", err, tc.want)
 			}

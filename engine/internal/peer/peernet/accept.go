@@ -69,6 +69,9 @@ func (m *Mux) handshake(conn net.Conn) (fn func(net.Conn, string), from string, 
 		err = m.authenticate(conn, &p)
 	}
 	if err == nil {
+		err = p.checkRelease()
+	}
+	if err == nil {
 		err = m.awaitAPI(conn, &p)
 	}
 	if err == nil {

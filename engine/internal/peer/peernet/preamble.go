@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/keyproof"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // Every connection starts with a preamble that states its purpose. The acceptor responds before anything else is sent, so a
@@ -24,7 +25,7 @@ import (
 //
 //	response  0            1
 //	         ┌────────────┬────────┬──────┬─────────┐
-//	         │ 0 accepted │ length │ text │ refusal │   only if refused: text, and since 0.4.0 the refusal
+//	         │ 0 accepted │ length │ text │ refusal │   only if refused: text and refusal
 //	         │ 1 refused  │ 2, LE  │      │ 1       │
 //	         └────────────┴────────┴──────┴─────────┘
 //
@@ -32,9 +33,9 @@ import (
 // node, and "to" is the server ID that it expects. Hellos and gossip are addressed to a node instead. For gossip, an empty
 // "to" accepts any node.
 //
-// In version 2 the caller's lineage.ID follows, as JSON, and length includes it. Version 1 means the zero ID, so servers
-// that know only version 1 connect to clusters that they bootstrapped and that were never recovered, and to no others.
-// The JSON may also have the caller's process, which extends the handshake (process_handshake.go).
+// In version 2 a preambleTail follows, as JSON, and length includes it. Version 1 means that the tail is empty. Every release reads
+// that version, so a starting server can ask any other which one it runs. The tail has the caller's lineage.ID, and its process,
+// which extends the handshake (process_handshake.go). Running servers and client nodes also state their release there.
 const (
 	preambleMagic   = "HFRP"
 	preambleVersion = 1
@@ -52,8 +53,7 @@ const (
 	ofReplacedProcess      refusal = 3 // by the expected node; only for a caller that has stated its process
 )
 
-// forLackOfKey follows byOtherNode if the caller has not proved the gossip key. It is no refusal of its own, because releases up
-// to 0.5.0 would take an unknown one for byExpectedNode.
+// forLackOfKey follows byOtherNode if the caller has not proved the gossip key.
 const forLackOfKey = 1
 
 // encodeRefusal returns the response that refuses a connection.
@@ -116,14 +116,16 @@ type preamble struct {
 	kind                           Kind
 	clusterID, partition, from, to string
 	lineage                        lineage.ID
-	process                        *process // may be nil
-	demandsProof                   bool     // see key_tls.go
+	process                        *process      // may be nil
+	release                        build.Release // 0 if it is not stated
+	demandsProof                   bool          // see key_tls.go
 }
 
 // preambleTail is the JSON in a preamble of version 2.
 type preambleTail struct {
 	lineage.ID
-	Process *process `json:"process,omitempty"`
+	Process *process      `json:"process,omitempty"`
+	Release build.Release `json:"release,omitempty"`
 }
 
 func (p *preamble) encode() ([]byte, error) {
@@ -138,8 +140,8 @@ func (p *preamble) encode() ([]byte, error) {
 		}
 		b = append(append(b, byte(len(s))), s...)
 	}
-	if !p.lineage.IsZero() || p.process != nil {
-		id, err := json.Marshal(preambleTail{p.lineage, p.process})
+	if !p.lineage.IsZero() || p.process != nil || p.release != 0 {
+		id, err := json.Marshal(preambleTail{p.lineage, p.process, p.release})
 		if err != nil {
 			return nil, err
 		}
@@ -148,6 +150,14 @@ func (p *preamble) encode() ([]byte, error) {
 	}
 	binary.LittleEndian.PutUint16(b[start-2:], uint16(len(b)-start))
 	return b, nil
+}
+
+// checkRelease refuses a caller whose release does not work with this one. The previous release does not state its own.
+func (p *preamble) checkRelease() error {
+	if p.release == 0 || build.Current.WorksWith(p.release) {
+		return nil
+	}
+	return fmt.Errorf("%w: a node of %v does not work with one of %v. Upgrade all nodes one release at a time", errHandshake, build.Current, p.release)
 }
 
 // readPreamble reads exactly the preamble, and leaves the following bytes in the connection.
@@ -184,7 +194,7 @@ func readPreamble(r io.Reader) (preamble, error) {
 		if tail.Process != nil && !tail.Process.validFor(p.from) {
 			return preamble{}, fmt.Errorf("%w: the preamble states no process of node %q", errHandshake, p.from)
 		}
-		p.lineage, p.process = tail.ID, tail.Process
+		p.lineage, p.process, p.release = tail.ID, tail.Process, tail.Release
 	} else if len(b) != 0 {
 		return preamble{}, fmt.Errorf("%w: the preamble is too long", errHandshake)
 	}

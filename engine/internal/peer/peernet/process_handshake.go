@@ -17,7 +17,7 @@ import (
 //	caller    one byte: callerAccepts or callerRefuses
 //
 // That byte shows the acceptor that the caller is alive, which a preamble that has waited in a queue does not. The caller sends
-// its request right after it, so no round trip is added.
+// its request right after it, so no round trip is added. An acceptor that does not run raft yet responds with 0.
 const (
 	processFollows = 2
 

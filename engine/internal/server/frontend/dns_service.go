@@ -41,7 +41,7 @@ var errNoService = errors.New("the service has no instances")
 func visibleService(ctx context.Context, cache *memo.Cache, view acl.ReadableCatalog, name string) (*dnsserver.Service, error) {
 	sight := lists.SightOf(view.ID)
 	key := memo.Key(name, sight.Nodes, sight.Services)
-	version := memo.CatalogVersion(view.All, kv.Query{Kind: kv.QueryService, Key: name})
+	version := view.All.Index(kv.Query{Kind: kv.QueryService, Key: name})
 	s, err := memo.Get(ctx, cache, key, version, func(ctx context.Context, previous dnsService) (dnsService, int, error) {
 		work := cpugate.Begin(ctx)
 		defer work.Done()

@@ -152,7 +152,7 @@ const InstanceBytes = 1 << 10
 // instances returns all instances of a service, which the caller must not modify. It decodes only those that have
 // changed since the last call.
 func (r *Runner) instances(ctx context.Context, c acl.ReadableCatalog, service string) ([]api.ServiceEntry, error) {
-	version := memo.CatalogVersion(c.All, kv.Query{Kind: kv.QueryService, Key: service})
+	version := c.All.Index(kv.Query{Kind: kv.QueryService, Key: service})
 	all, err := memo.Get(ctx, r.Cache, memo.Key(r.Partition, service), version, func(ctx context.Context, previous decoded) (next decoded, _ int, err error) {
 		work := cpugate.Begin(ctx)
 		defer work.Done()

@@ -15,7 +15,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -231,8 +230,7 @@ func (r *keyRouter) attach(f *keyFeed, scope keyScope, who *acl.Identity, room i
 	defer r.loading.Unlock()
 	version, free := r.join(f, scope)
 	state := r.replica.State()
-	// Below level 6, the state does not tell which keys have changed.
-	if version.content != nil || state.Level() < formatlevel.V6 || !r.loadable(scope) {
+	if version.content != nil || !r.loadable(scope) {
 		return version
 	}
 	t := newKeyTopic(scope, who)

@@ -138,9 +138,6 @@ func TestKeyLimits(t *testing.T) {
 			}
 		})
 	}
-	if s := newKeyFixture(t, formatlevel.V5).connect(viewproto.Key, "k"); len(s.keys.subscriptions) > 0 {
-		t.Error("a view was granted at a level that records no changes")
-	}
 }
 
 // Below level 12, an eviction raises the index of every prefix.

@@ -16,7 +16,6 @@ package publisher
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"sync"
@@ -114,15 +113,13 @@ func New(cfg Config) *Publisher {
 // Admit returns why the server cannot serve a connection now, or nil. The error wraps viewproto.ErrRefused if no other
 // server of the cluster can either.
 func (p *Publisher) Admit(ctx context.Context) error {
-	_, _, err := p.cfg.Replica.Catalog(ctx, contract.Stale)
-	if err == nil {
-		if err = p.cfg.Closed(); err == nil {
-			return nil
-		}
-	} else if !errors.Is(err, contract.ErrLevel) {
+	if _, _, err := p.cfg.Replica.Catalog(ctx, contract.Stale); err != nil {
 		return err
 	}
-	return fmt.Errorf("%w: %w", viewproto.ErrRefused, err)
+	if err := p.cfg.Closed(); err != nil {
+		return fmt.Errorf("%w: %w", viewproto.ErrRefused, err)
+	}
+	return nil
 }
 
 // Serve serves a client node's connection until it fails, the ledger evicts it, ctx is canceled, or Admit would fail. It closes
