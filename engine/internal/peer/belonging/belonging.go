@@ -106,17 +106,7 @@ type Verdict struct {
 
 // Decide returns the cluster that a node belongs to, given the responses to its search.
 func Decide(n *Node, responses []Response) Verdict {
-	var clusters []cluster
-	var refusals []string
-	for i := range responses {
-		r := &responses[i]
-		if why := n.Refuses(r); why != "" {
-			refusals = append(refusals, why)
-		} else if r.ClusterID != "" {
-			clusters = addResponse(clusters, r)
-		}
-	}
-	slices.SortFunc(clusters, func(a, b cluster) int { return cmp.Or(len(b)-len(a), strings.Compare(a.id(), b.id())) })
+	clusters, refusals := n.clustersIn(responses)
 	switch {
 	case len(clusters) == 0:
 		return Verdict{Why: strings.Join(slices.Sorted(slices.Values(refusals)), "; ")}
@@ -126,6 +116,20 @@ func Decide(n *Node, responses []Response) Verdict {
 		return n.successor(clusters, responses)
 	}
 	return n.first(clusters, responses)
+}
+
+// clustersIn groups the responses by cluster, the largest first. refusals has the reasons why the node ignores the others.
+func (n *Node) clustersIn(responses []Response) (clusters []cluster, refusals []string) {
+	for i := range responses {
+		r := &responses[i]
+		if why := n.Refuses(r); why != "" {
+			refusals = append(refusals, why)
+		} else if r.ClusterID != "" {
+			clusters = addResponse(clusters, r)
+		}
+	}
+	slices.SortFunc(clusters, func(a, b cluster) int { return cmp.Or(len(b)-len(a), strings.Compare(a.id(), b.id())) })
+	return clusters, refusals
 }
 
 // Refuses returns why the node never accepts the server of a response, not even from an operator, or the empty string.

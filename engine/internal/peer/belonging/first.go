@@ -13,14 +13,30 @@ import (
 // first decides for a node that remembers no cluster. Its retry_join is the operator's word, but an entry may be outdated, and
 // lead to a neighbour that happens to respond first or alone.
 func (n *Node) first(clusters []cluster, responses []Response) Verdict {
-	verdict := n.configuredCluster(clusters, responses)
 	chosen := filter(clusters, func(c cluster) bool { return slices.ContainsFunc(c, func(r *Response) bool { return r.Chosen }) })
+	if len(chosen) == 0 {
+		return n.configuredCluster(clusters, responses)
+	}
 	// A script of a neighbour may have chosen an outdated address, so that does not overrule most of the configured ones.
-	isSettled := verdict.Evidence != None && n.isMost(n.addressesOf(clusters[0], responses))
-	if len(chosen) == 1 && !isSettled {
+	if verdict, ok := n.settledByList(responses); ok {
+		return verdict
+	}
+	if len(chosen) == 1 {
 		return chosen[0].accept(Chosen)
 	}
-	return verdict
+	return n.configuredCluster(clusters, responses)
+}
+
+// settledByList returns the cluster that has most of the node's retry_join, if there is one. Chosen addresses outside of that list
+// count for nothing, however many they are.
+func (n *Node) settledByList(responses []Response) (Verdict, bool) {
+	listed := slices.DeleteFunc(slices.Clone(responses), func(r Response) bool { return r.Chosen && !slices.Contains(n.Configured, r.Address) })
+	clusters, _ := n.clustersIn(listed)
+	if len(clusters) == 0 {
+		return Verdict{}, false
+	}
+	verdict := n.configuredCluster(clusters, listed)
+	return verdict, verdict.Evidence != None && n.isMost(n.addressesOf(clusters[0], listed))
 }
 
 // configuredCluster returns the cluster that the node's retry_join stands for. It sorts that cluster to the front.

@@ -36,6 +36,9 @@ func (c *Client) describe(configured []string) *belonging.Node {
 	for _, address := range k.Servers {
 		former.Servers = append(former.Servers, contract.Server{Name: k.Names[address], Address: address})
 	}
+	if joined := c.joined.Load(); k.ID == "" && joined != nil && slices.Index(configured, *joined) == 0 {
+		configured = configured[1:] // a first join is weighed against retry_join, so it is no part of that
+	}
 	return &belonging.Node{
 		Cluster: c.cfg.Cluster, ClusterID: c.cfg.ClusterID, Datacenter: cmp.Or(c.cfg.RequiredDatacenter, k.Datacenter),
 		Configured: configured, Authenticated: c.front.AuthenticatesPeers(), Former: former,
