@@ -74,23 +74,6 @@ func TestExpandedRead(t *testing.T) {
 	g.wants("GET /v1/acl/policy/name/team%252Fwest", g.first, "", http.StatusOK, "west")
 }
 
-// TestCurrentACLsNeedLevel11 checks that nothing is stored that a server of level 10 would ignore or refuse.
-func TestCurrentACLsNeedLevel11(t *testing.T) {
-	method := fmt.Sprintf(`"Type": "jwt", "Config": %s`, testca.NewIssuer(t).Config(nil))
-	const dns = `"TemplatedPolicies": [{"TemplateName": "builtin/dns"}]`
-	for level, status := range map[uint64]int{kv.Level10: http.StatusConflict, kv.Level11: http.StatusOK} {
-		g := startGuardedAt(t, "deny", level)
-		g.do("PUT /v1/acl/auth-method", `{"Name": "m", "MaxTokenTTL": "24h", `+method+"}")
-		for path, body := range map[string]string{
-			"token": dns, "role": `"Name": "r", ` + dns, "policy": `"Name": "p", "Rules": "ACL = \"read\""`,
-			"auth-method":  `"Name": "long", "MaxTokenTTL": "25h", ` + method,
-			"binding-rule": `"AuthMethod": "m", "BindType": "templated-policy", "BindName": "builtin/dns"`,
-		} {
-			g.wants("PUT /v1/acl/"+path, g.first, "{"+body+"}", status, "")
-		}
-	}
-}
-
 // TestReadableSecrets checks every response that can contain a secret. It fails without the permission checks in reveals
 // and queryForResponse.
 func TestReadableSecrets(t *testing.T) {

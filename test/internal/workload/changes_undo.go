@@ -11,9 +11,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-// undoRefused are the ways in which an undo may fail without an effect: the cluster is being upgraded, or the history has lost the change.
+// undoRefused are the ways in which an undo may fail without an effect: the history has lost the change.
 var undoRefused = []allowedError{
-	{http.StatusConflict, "the format level is too low", rejected},
 	{http.StatusConflict, "has no change", rejected},
 	{http.StatusConflict, "the history of keys is disabled", rejected},
 }

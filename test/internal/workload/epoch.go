@@ -35,7 +35,7 @@ type epoch struct {
 	// name is the name of the epoch's external catalog node. Sessions belong to this node, so membership changes do not
 	// affect them.
 	name string
-	// registered means that the node exists in all partitions, which proves that the format level is sufficient.
+	// registered means that the node exists in all partitions.
 	registered atomic.Bool
 	workloads  []workload
 }

@@ -113,7 +113,7 @@ func (in *inbox) add(partition string, entry feature.Entry, notices []kv.Notice)
 }
 
 // Attribute names the author of the events that a command has caused. index is that of its result. This server may apply
-// the command before or after the call. From level 16 the log has the author too, unless it has neither a token nor an address.
+// the command before or after the call. The log has the author too, unless it has neither a token nor an address.
 func (t *Timeline) Attribute(partition string, op kv.Op, index uint64, author api.TimelineAuthor) {
 	author.Description = t.cfg.HideSecrets(author.Description)
 	in := &t.inbox

@@ -11,7 +11,7 @@
 //
 //   - Applied log entries (applied.go). All servers derive the same records, with the entry's time, so a replay adds nothing.
 //     Changes of keys are summed up as runs (runs.go). The changes that clients have requested also go to the audit log
-//     (audit.go). Below level 16, only the server that received a request knows its author, and adds that.
+//     (audit.go). If a request has neither a token nor an address, the server that received it adds itself as the author.
 //   - The server's own status, once per second (observe.go). Each finding of package health becomes a span.
 //   - The server's start, exit and repairs (timeline.go), and where the cluster and its nodes come from (origin.go).
 //

@@ -232,7 +232,7 @@ func (r *Relay) Leader(ctx context.Context) (string, error) {
 			var own string
 			return r.get(ctx, leader, "/v1/status/leader", &own) == nil && own == leader
 		}
-		// A deposed leader fails the consistent read. This one needs no token, and works at every format level.
+		// A deposed leader fails the consistent read. This one needs no token.
 		if leads() && r.get(ctx, leader, "/v1/health/service/consul?consistent", nil) == nil && leads() {
 			return leader, nil
 		}
