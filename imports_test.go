@@ -36,7 +36,7 @@ func matchesAny(list, pkg string) bool {
 // layers is the folder tree of ARCHITECTURE.md, from the top. A package belongs to the layer with its longest pattern.
 var layers = []string{
 	"test/... docs/... examples/...",
-	". cmd/... hostagent hostagent/cli internal/packaging internal/manual",
+	". cmd/... internal/packaging internal/manual",
 	"internal/provider/...",
 	"internal/resources/...",
 	"internal/cli/...",

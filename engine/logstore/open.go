@@ -181,12 +181,6 @@ type store struct {
 // Backend implements Store.
 func (s *store) Backend() Backend { return s.backend }
 
-// DroppedTail implements the deprecated TailReporter.
-func (s *store) DroppedTail() (DroppedTail, bool) { return DroppedTail{}, false }
-
-// ForgetDroppedTail implements the deprecated TailReporter.
-func (s *store) ForgetDroppedTail() error { return nil }
-
 // Close implements Store. It releases the lock last, so that the next holder finds the files closed.
 func (s *store) Close() error {
 	err := s.backendStore.Close()

@@ -14,7 +14,6 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/internal/guard"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/walstore"
 )
 
 // A Store holds the raft log and the votes of one partition.
@@ -126,22 +125,6 @@ type BatchSetter interface {
 	// SetAll stores values as Set does and numbers as SetUint64 does, at the cost of a single Set. After a crash,
 	// either all of them are stored or none is.
 	SetAll(values map[string][]byte, numbers map[string]uint64) error
-}
-
-// DroppedTail describes an incomplete last batch that release 0.3.0 removed from a log.
-//
-// Deprecated: Nothing is recorded any more. Assume after every start that the last batch may have been lost.
-type DroppedTail = walstore.DroppedTail //nolint:staticcheck // both are deprecated
-
-// A TailReporter is a Store that reports when release 0.3.0 may have shortened its log.
-//
-// Deprecated: Nothing is recorded any more. Assume after every start that the last batch may have been lost.
-type TailReporter interface {
-	// DroppedTail returns what was removed since the last ForgetDroppedTail, across restarts. It does no I/O.
-	DroppedTail() (tail DroppedTail, dropped bool)
-
-	// ForgetDroppedTail durably deletes the record. Call it once the log has caught up with a leader's.
-	ForgetDroppedTail() error
 }
 
 var (

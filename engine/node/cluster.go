@@ -17,23 +17,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
-// Gather finds the cluster of a server that has none. expect is the number of servers that bootstrap one, or 0 to only
-// join. join is called in each round for addresses to contact. Gather needs the names, addresses and Security of cfg,
-// and uses the server port until it returns.
-//
-// Deprecated: use Listen, which serves the API meanwhile.
-func Gather(ctx context.Context, cfg Config, expect int, join func(context.Context) []string) (Founding, error) {
-	cfg.setDefaults()
-	front := frontend.New(cfg.frontend())
-	defer front.Close()
-	if err := listenWithoutCluster(front, &cfg); err != nil {
-		return Founding{}, err
-	}
-	gatherer := bootstrap.NewGatherer(front.Mux(), cfg.discovery(), expect)
-	front.Mux().Serve()
-	return gatherer.Run(ctx, join)
-}
-
 // Leave makes the node leave its cluster gracefully: its servers give up their votes, and it announces its departure
 // through gossip. Its stores are unchanged. After a restart, its servers regain their votes once they have caught up.
 //

@@ -104,10 +104,6 @@ type Config struct {
 	// ConvertLog converts logs in another backend to the configured one before the node serves. Otherwise a log keeps its
 	// backend.
 	ConvertLog bool
-	// LogStore is an earlier form of RaftLogStore, used if that is unset.
-	//
-	// Deprecated: set RaftLogStore.
-	LogStore LogStore
 
 	// Backup configures scheduled backups; an empty destination disables them. SetBackup changes it.
 	Backup options.Backup
@@ -215,7 +211,6 @@ func (c *Config) setDefaults() {
 	}
 	setDefault(&c.HTTPAddress, net.JoinHostPort(plain, strconv.Itoa(c.HTTPPort)))
 	setDefault(&c.AdvertiseAddress, net.JoinHostPort(c.BindAddress, strconv.Itoa(c.ServerPort)))
-	setDefault(&c.RaftLogStore, c.LogStore.options())
 	c.RaftLogStore = c.RaftLogStore.WithDefaults()
 	setDefault(&c.Failover.Mode, FailoverDisabled)
 	setDefault(&c.RetryWindow, 7*time.Second)

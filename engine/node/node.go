@@ -317,8 +317,6 @@ func (n *Node) HTTPAddr() string { return n.front.HTTPAddr() }
 func (n *Node) HTTPSAddr() string { return n.front.HTTPSAddr() }
 
 // Gossip implements wiring.Server.
-//
-// Its result has an internal type, so other modules cannot use it.
 func (n *Node) Gossip() *gossip.Pool { return n.front.Gossip() }
 
 // Shutdown drains the node's clients, then stops the partitions, closes the server port, and unlocks the stores.

@@ -78,7 +78,7 @@ func (n *Node) newMigration(r feature.Replica) *importer.Migration {
 	})
 }
 
-// Migration serves holdfast migrate through the HTTP API. The type is internal, so other modules cannot use it.
+// Migration serves holdfast migrate through the HTTP API.
 func (n *Node) Migration() *importer.Migration { return n.migration }
 
 // closed returns an error while a setup or a migration keeps the cluster closed to clients.

@@ -29,7 +29,7 @@ const (
 
 var timelineRoute = peernet.Route{Kind: peernet.KindTimeline}
 
-// Timeline serves holdfast events through the HTTP API. The type is internal, so other modules cannot use it.
+// Timeline serves holdfast events through the HTTP API.
 func (n *Node) Timeline() *timeline.Timeline { return n.timeline }
 
 func (n *Node) newTimeline() *timeline.Timeline {

@@ -169,11 +169,6 @@ func (c *Config) Hash() string {
 	return hex.EncodeToString(sum[:8])
 }
 
-// ErrClientMode was returned for a configuration with server = false.
-//
-// Deprecated: such a configuration now describes a client node.
-var ErrClientMode = errors.New("clients are not supported")
-
 // servers fills in the servers from servers, from retry_join, or with this node alone.
 func (f *File) servers(c *Config) error {
 	advertise := net.JoinHostPort(cmp.Or(f.AdvertiseAddr, c.BindAddress), strconv.Itoa(c.Ports.Server))

@@ -35,11 +35,7 @@ type Want struct {
 	// case is refused, and the field Otherwise holds the advice for the operator.
 	Recreate  bool
 	Otherwise string
-	// Deprecated: Use Recreate, which has the same effect.
-	Anew bool
 }
-
-func (w Want) mayRecreate() bool { return w.Recreate || w.Anew }
 
 // Owner is a user and a group.
 type Owner struct{ UID, GID int }
@@ -146,7 +142,7 @@ func Decide(w Want, f Found) (Step, error) {
 			next = "Restore holdfast-store.json from a copy; do not create a new one next to an existing log."
 		}
 		return refuse("path", f.StoreErr.Error(), next)
-	case w.Store.StoreID != "" && w.mayRecreate():
+	case w.Store.StoreID != "" && w.Recreate:
 		return Replace, nil
 	case w.Store.StoreID != "":
 		return refuse("path", fmt.Sprintf("store %s was here, but is now missing or empty: its disk is not mounted, or was wiped", w.Store.StoreID), w.Otherwise)

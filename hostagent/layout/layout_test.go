@@ -41,7 +41,6 @@ func TestDecide(t *testing.T) {
 		{"lost its identity", want("s1"), Found{StoreErr: store.ErrNoIdentity}, Use, "store s1 was here"},
 		{"lost altogether", want("s1"), Found{Missing: true, StoreErr: store.ErrNoIdentity}, Use, "store s1 was here"},
 		{"lost, may be recreated", recreate(want("s1")), Found{Missing: true, StoreErr: store.ErrNoIdentity}, Replace, ""},
-		{"lost, may be recreated by the deprecated field", func() Want { w := want("s1"); w.Anew = true; return w }(), Found{Missing: true, StoreErr: store.ErrNoIdentity}, Replace, ""},
 		{"not mounted, may be recreated", recreate(onDevice(want("s1"))), Found{Mount: "8:1", Device: "8:16", StoreErr: store.ErrNoIdentity}, Use, "it is on device 8:1"},
 		{"foreign files, may be recreated", recreate(want("s1")), Found{StoreErr: store.ErrForeign}, Use, "does not belong to this store"},
 		{"recreated but not yet recorded", want("s0"), other(func(i *store.Identity) { i.Replaces = "s0" }), Use, ""},

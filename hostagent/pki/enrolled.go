@@ -18,8 +18,6 @@ func enrolled(leaf *x509.Certificate) (Identity, bool) {
 
 // Authorities returns the enrollment authorities that Server and Dial trust for client nodes. HTTPS trusts them only with
 // Options.Server, or if one of them has signed the node's own certificate. The engine maintains them.
-//
-// Its result has an internal type, so other modules cannot use it.
 func (c *Certs) Authorities() *authority.Trust { return &c.authorities }
 
 // callerCAs returns the CAs that verify the callers of a listener.

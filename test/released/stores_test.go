@@ -127,7 +127,7 @@ func (p *program) engine(t *testing.T, archive, backend string) *api.Client {
 func writeStore(t *testing.T, backend, archive string) {
 	t.Helper()
 	c := cluster.New(t, cluster.Options{Servers: 1, Side: true, Configure: func(cfg *node.Config) {
-		cfg.LogStore.Backend, cfg.LogStore.SegmentSizeMB = backend, 1 //nolint:staticcheck // the release has only the deprecated field
+		cfg.RaftLogStore.Backend, cfg.RaftLogStore.WAL.SegmentSizeMB = backend, 1
 		cfg.Timing.SnapshotThreshold, cfg.Timing.TrailingLogs, cfg.Timing.SnapshotInterval = uint64(parts[0].keys), 1, 20*time.Millisecond
 	}})
 	c.Leader("default")

@@ -5,12 +5,8 @@ package boltstore
 
 import (
 	"errors"
-	"fmt"
 	"math"
 	"path/filepath"
-
-	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
-	"go.etcd.io/bbolt"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore/internal/boltfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -40,17 +36,4 @@ func (r *ReadOnly) Scan() (damage []error, torn int64, err error) {
 		return []error{err}, 0, nil
 	}
 	return nil, 0, err
-}
-
-// OpenReadOnly opens the existing raft.db in dir for reading. Only FirstIndex, LastIndex, GetLog and Close may be
-// called on the result. The caller must ensure that no engine opens the file.
-//
-// Deprecated: It verifies no checksums and can crash on a damaged file. Use Inspect.
-func OpenReadOnly(dir string) (*raftboltdb.BoltStore, error) {
-	path := filepath.Join(dir, FileName)
-	b, err := raftboltdb.New(raftboltdb.Options{Path: path, BoltOptions: &bbolt.Options{ReadOnly: true, Timeout: boltfile.LockTimeout}})
-	if err != nil {
-		return nil, fmt.Errorf("opening %s: %w", path, err)
-	}
-	return b, nil
 }

@@ -185,7 +185,7 @@ func (p *planner) filesystem(mounted bool, newUUID func() string) (made bool, er
 		}
 		p.lost = w.hadStore()
 		switch {
-		case !p.lost || w.mayRecreate() && (blank || half):
+		case !p.lost || w.Recreate && (blank || half):
 		case w.Store.StoreID != "":
 			return false, p.refuse("store.store_id", w.Store.StoreID, found.String()+", which would be reformatted", w.otherwise())
 		default:
@@ -212,7 +212,7 @@ func (p *planner) filesystem(mounted bool, newUUID func() string) (made bool, er
 		return false, err
 	}
 	// An interrupted creation leaves an empty file system.
-	p.lost = w.hadStore() && w.mayRecreate() && p.content.empty()
+	p.lost = w.hadStore() && w.Recreate && p.content.empty()
 	strange := w.Store != nil && w.Store.StoreID == "" && len(p.content.Beside) > 0
 	if mounted || p.content.Store != nil || p.content.StoreErr != "" || strange {
 		return false, sameStore(p.want, p.dev.Path, p.content)
@@ -266,7 +266,7 @@ func sameStore(w Disk, device string, c Content) error {
 	}
 	want, got := *w.Store, c.Store
 	if got == nil {
-		if want.StoreID != "" && (!w.mayRecreate() || !c.empty()) {
+		if want.StoreID != "" && (!w.Recreate || !c.empty()) {
 			return refuse("store.store_id", want.StoreID, "no store in "+w.StoreDir, w.otherwise())
 		}
 		if len(c.Beside) > 0 {

@@ -51,8 +51,6 @@ type Disk struct {
 	// incomplete. If Recreate is false, that case is refused, and the field Otherwise holds the advice for the operator.
 	Recreate  bool   `json:"recreate,omitempty"`
 	Otherwise string `json:"otherwise,omitempty"`
-	// Deprecated: Use Recreate, which has the same effect.
-	Anew bool `json:"anew,omitempty"`
 	// Directories are created below the mount point, in this order.
 	Directories []Directory `json:"directories,omitempty"`
 	// Store is the identity that the store in StoreDir must have, or nil for a disk without a store. Empty fields match
@@ -60,8 +58,6 @@ type Disk struct {
 	Store    *store.Identity `json:"store,omitempty"`
 	StoreDir string          `json:"store_dir,omitempty"`
 }
-
-func (d Disk) mayRecreate() bool { return d.Recreate || d.Anew }
 
 // mayFormat reports whether the disk may be created on this kind of device.
 func (d Disk) mayFormat(dev *blockdev.Device) bool {

@@ -154,7 +154,7 @@ var mutations = []mutation{
 		guarantee: "A store that should hold data is never silently replaced",
 		removes:   "the agent's refusal to create a store that it has recorded",
 		file:      "hostagent/layout/layout.go",
-		from:      `w.Store.StoreID != "" && w.mayRecreate()`,
+		from:      `w.Store.StoreID != "" && w.Recreate`,
 		to:        `w.Store.StoreID != ""`,
 	},
 	{

@@ -38,8 +38,6 @@ type Member struct {
 	// Locality is the server's location, such as region=us-east4,zone=us-east4-a, or empty.
 	Locality string
 	Voter    bool
-	// Deprecated: Expect is always 0, because the number of voters no longer depends on bootstrap_expect.
-	Expect int
 	// Alive reports whether the server has acknowledged the leader within the last few seconds.
 	Alive                    bool
 	CreateIndex, ModifyIndex uint64 // values of Members.Index

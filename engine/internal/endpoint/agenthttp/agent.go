@@ -45,7 +45,7 @@ type Config struct {
 	Addresses           Addresses
 	GossipPort          string // ports.serf_lan, or empty
 	Drainer             Drainer
-	Diagnostics         Diagnoser // nil for a backend of another module
+	Diagnostics         Diagnoser
 	Reload              func(context.Context) error
 	Stop                func()
 }

@@ -38,7 +38,7 @@ type Inquiry struct {
 type Endpoints struct {
 	node      *request.Node
 	guard     *authz.Guard
-	explainer Explainer // nil on a backend from another module
+	explainer Explainer // may be nil
 	router    http.Handler
 }
 

@@ -62,9 +62,6 @@ type Options struct {
 	Prefixes func(top int) []api.PrefixUsage
 }
 
-// Gate is the name of Migration in the released signature of node.Node.Migration.
-type Gate = Migration
-
 // Migration is the state of a migration on one server. It is safe for concurrent use.
 type Migration struct {
 	opts    Options

@@ -30,7 +30,7 @@ func (c certificate) problem(now time.Time) *api.Problem {
 	return expiryProblem(c.name, c.cert, now)
 }
 
-// CertificateLister is a peernet.Security that lists its certificates. That interface is released, so it cannot gain methods.
+// CertificateLister is a peernet.Security that lists its certificates.
 type CertificateLister interface {
 	// InUse returns the certificates by name.
 	InUse() map[string]*x509.Certificate
