@@ -8,14 +8,14 @@ import "strings"
 // ConsulAgent is the Consul agent on the machine of a client node. With only DataDir, the node imports the state of a stopped
 // agent once. With an address, it stands in front of the running agent until the move is finalized.
 type ConsulAgent struct {
-	DataDir      string `json:"data_dir,omitempty" tfsdk:"data_dir" since:"7" is:"path" doc:"The 'data_dir' of the agent, from which the node adopts services, checks, maintenance and tokens."`
-	HTTPAddress  string `json:"http_address,omitempty" tfsdk:"http_address" since:"7" is:"agent" doc:"'ip:port' of the agent's HTTP API, such as '127.0.0.1:8500', or '0.0.0.0:8500' if it listens on several addresses."`
-	HTTPSAddress string `json:"https_address,omitempty" tfsdk:"https_address" since:"7" is:"agent" doc:"'ip:port' of the agent's HTTPS API. The node forwards to it only without 'http_address'."`
-	DNSAddress   string `json:"dns_address,omitempty" tfsdk:"dns_address" since:"7" is:"agent" doc:"'ip:port' of the agent's DNS server, such as '127.0.0.1:8600'."`
-	CAFile       string `json:"ca_file,omitempty" tfsdk:"ca_file" since:"7" is:"path" doc:"Path of the CA that verifies 'https_address'."`
-	CertFile     string `json:"cert_file,omitempty" tfsdk:"cert_file" since:"7" is:"path" doc:"Path of a client certificate for 'https_address'."`
-	KeyFile      string `json:"key_file,omitempty" tfsdk:"key_file" since:"7" is:"path" doc:"Path of the key of that certificate."`
-	TokenFile    string `json:"token_file,omitempty" tfsdk:"token_file" since:"7" is:"path" doc:"Path of a token that may read the agent's node and all its services. By default, the agent token."`
+	DataDir      string `json:"data_dir,omitempty" tfsdk:"data_dir" is:"path" doc:"The 'data_dir' of the agent, from which the node adopts services, checks, maintenance and tokens."`
+	HTTPAddress  string `json:"http_address,omitempty" tfsdk:"http_address" is:"agent" doc:"'ip:port' of the agent's HTTP API, such as '127.0.0.1:8500', or '0.0.0.0:8500' if it listens on several addresses."`
+	HTTPSAddress string `json:"https_address,omitempty" tfsdk:"https_address" is:"agent" doc:"'ip:port' of the agent's HTTPS API. The node forwards to it only without 'http_address'."`
+	DNSAddress   string `json:"dns_address,omitempty" tfsdk:"dns_address" is:"agent" doc:"'ip:port' of the agent's DNS server, such as '127.0.0.1:8600'."`
+	CAFile       string `json:"ca_file,omitempty" tfsdk:"ca_file" is:"path" doc:"Path of the CA that verifies 'https_address'."`
+	CertFile     string `json:"cert_file,omitempty" tfsdk:"cert_file" is:"path" doc:"Path of a client certificate for 'https_address'."`
+	KeyFile      string `json:"key_file,omitempty" tfsdk:"key_file" is:"path" doc:"Path of the key of that certificate."`
+	TokenFile    string `json:"token_file,omitempty" tfsdk:"token_file" is:"path" doc:"Path of a token that may read the agent's node and all its services. By default, the agent token."`
 }
 
 // Running reports whether the node stands in front of the agent.

@@ -25,8 +25,7 @@ const FileName = "holdfast-store.json"
 
 const (
 	formatMagic = "holdfast-store"
-	// formatVersion is written only for a store with a ServerID. A release that knows only version 1 would mistake such
-	// a store for the node's first one.
+	// formatVersion is what is written. Version 1, which releases up to 0.6.0 wrote, only lacks the ServerID.
 	formatVersion = 2
 )
 
@@ -300,11 +299,7 @@ func encode(id Identity) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	version := formatVersion
-	if id.ServerID == "" {
-		version = 1 // readable by every release
-	}
-	b, err := json.MarshalIndent(envelope{Format: formatMagic, Version: version, Identity: body, CRC32C: checksum(body)}, "", "  ")
+	b, err := json.MarshalIndent(envelope{Format: formatMagic, Version: formatVersion, Identity: body, CRC32C: checksum(body)}, "", "  ")
 	if err != nil {
 		return nil, err
 	}

@@ -132,7 +132,7 @@ func TestDamaged(t *testing.T) {
 	}{
 		{"edited", `"a"`, `"b"`, ErrCorrupt},
 		{"magic", formatMagic, "something-else", ErrCorrupt},
-		{"flipped version", `"version": 1`, `"version": 3`, ErrCorrupt},
+		{"flipped version", `"version": 2`, `"version": 3`, ErrCorrupt},
 		{"newer", "\"\n}", `0", "version": 3}`, ErrVersion}, // with another checksum
 		{"cut off", "}\n", "", ErrCorrupt},
 	} {
@@ -183,8 +183,7 @@ func read(t *testing.T, dir string) []byte {
 	return b
 }
 
-// TestReleased checks that an identity file from release 38dbf5e is read, and is rewritten byte for byte. Once the
-// store has its own server ID, the file gets a version that this release rejects.
+// TestReleased checks that an identity file of 0.1.0 is read, and keeps its content when it is rewritten.
 func TestReleased(t *testing.T) {
 	old, err := os.ReadFile("testdata/38dbf5e.json")
 	if err != nil {
@@ -205,14 +204,11 @@ func TestReleased(t *testing.T) {
 	if err := write(dir, id); err != nil {
 		t.Fatal(err)
 	}
-	if now, err := os.ReadFile(path); err != nil || !bytes.Equal(now, old) {
+	if now, err := os.ReadFile(path); err != nil || !bytes.Equal(now, bytes.Replace(old, []byte(`"version": 1`), []byte(`"version": 2`), 1)) {
 		t.Errorf("it is written as %s (%v)", now, err)
 	}
 	if err := SetServerID(dir, "b.7c1e90d2"); err != nil {
 		t.Fatal(err)
-	}
-	if now, err := os.ReadFile(path); err != nil || !bytes.Contains(now, []byte(`"version": 2`)) {
-		t.Errorf("with a server ID it is written as %s (%v)", now, err)
 	}
 	if id, err := Read(dir); err != nil || id.ServerID != "b.7c1e90d2" {
 		t.Errorf("%+v, %v", id, err)

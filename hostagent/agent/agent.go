@@ -225,6 +225,9 @@ func open(ctx context.Context, opts Options) (*Agent, error) {
 		return nil, &agentapi.Error{What: "the agent cannot adopt the engine of the previous agent", Why: err.Error(),
 			Next: "Restore the file, or stop any engine that runs from " + opts.Dir + ", rename the file and restart the agent."}
 	}
+	if err := a.replaceOldBinary(); err != nil { // the agent must still respond, and a requested start tries again
+		a.log.Error("an outdated engine binary could not be replaced", "error", err)
+	}
 	return a, nil
 }
 

@@ -50,11 +50,23 @@ func (a *Agent) programChange(pid int, version string) []agentapi.Change {
 }
 
 // evaluateTrial decides the trial of a new binary. It keeps the binary if the engine is healthy. If the engine has exited or is
-// not healthy in time, it rolls back and returns an error. The caller holds a.judging.
+// not healthy in time, it rolls back and returns an error. It never rolls back to a binary that is too old. The caller holds
+// a.judging.
 func (a *Agent) evaluateTrial(ctx context.Context) error {
 	began := a.program.Trial()
 	if began.IsZero() {
 		return nil
+	}
+	if !a.trial.inspected.Equal(began) {
+		tooOld, err := a.program.PreviousTooOld()
+		if err != nil {
+			return err
+		}
+		if tooOld { // the new engine may raise the level at any moment, and that binary could not read the data afterwards
+			a.log.Warn("the previous engine binary is too old for a rollback, so the new one is kept", "version", a.opts.Version)
+			return a.program.Keep()
+		}
+		a.trial.inspected = began
 	}
 	st, stalled := a.observe(ctx)
 	if stalled {
@@ -91,7 +103,7 @@ func (a *Agent) rollBackBinary(ctx context.Context, why string) error {
 	converts := a.mu.convert
 	a.mu.Unlock()
 	var err error
-	if converts { // the previous binary may not support the conversion request
+	if converts { // the conversion may be what made the engine fail
 		err = a.setConvertLog(false)
 	}
 	before := a.pid()
@@ -136,6 +148,19 @@ func (a *Agent) installNewBinary() error {
 	return nil
 }
 
+// replaceOldBinary keeps a new agent from starting an engine that is too old for it. After a reboot, all engines would
+// otherwise return with that binary, and no rolling restart could upgrade them. A running engine is left alone.
+func (a *Agent) replaceOldBinary() error {
+	if a.pid() != 0 {
+		return nil
+	}
+	tooOld, err := a.program.TooOld()
+	if err != nil || !tooOld {
+		return err
+	}
+	return a.installNewBinary()
+}
+
 // resumeTrial lets the loop decide a trial that is still open because the previous agent exited or a request stopped
 // waiting.
 func (a *Agent) resumeTrial(ctx context.Context) {
@@ -144,7 +169,7 @@ func (a *Agent) resumeTrial(ctx context.Context) {
 	}
 	defer a.judging.Unlock()
 	if err := a.evaluateTrial(ctx); err != nil {
-		a.log.Error("a new binary was abandoned", "error", err)
+		a.log.Error("the trial of a new binary has failed", "error", err)
 	}
 }
 

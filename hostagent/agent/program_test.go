@@ -4,6 +4,8 @@
 package agent_test
 
 import (
+	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
@@ -99,5 +101,45 @@ func TestUpgrade(t *testing.T) {
 	}
 	if !said {
 		t.Errorf("the rollback is not reported: %+v", st.Problems)
+	}
+}
+
+// A binary that is too old neither starts under a new agent, nor returns after its successor has failed.
+func TestOldBinaryIsAbandoned(t *testing.T) {
+	for name, underRunningAgent := range map[string]bool{"found by a new agent": false, "found by a start": true} {
+		t.Run(name, func(t *testing.T) {
+			n := newNode(t)
+			n.start()
+			n.put(n.spec)
+			n.running()
+			if _, err := n.client.Stop(t.Context()); err != nil {
+				t.Fatal(err)
+			}
+			const failing = "#!/bin/sh\necho this is not it >&2\nexit 1\n"
+			path := filepath.Join(n.dir, "holdfast-engine")
+			installOld := func() {
+				old := fmt.Appendf(nil, "#!/bin/sh\n# holdfast-supports: level=%d revision=%d;\n", 16, 6)
+				if err := errors.Join(os.Remove(path), os.WriteFile(path, old, 0o700)); err != nil {
+					t.Fatal(err)
+				}
+			}
+			if underRunningAgent {
+				n.upgrade([]byte(failing))
+				installOld()
+				if _, err := n.client.Start(t.Context()); err != nil {
+					t.Fatal(err)
+				}
+			} else {
+				installOld()
+				n.upgrade([]byte(failing))
+			}
+			n.until("the end of the trial", func(agentapi.Status) bool {
+				_, err := os.Stat(path + ".previous")
+				return os.IsNotExist(err)
+			})
+			if got, err := os.ReadFile(path); string(got) != failing {
+				t.Errorf("the engine's binary is %q, %v", got, err)
+			}
+		})
 	}
 }

@@ -23,7 +23,7 @@ type engineRun struct {
 	started time.Time
 	hash    string             // empty if unknown
 	spec    *agentapi.Spec     // nil if unknown
-	config  *api.RunningConfig // as the engine reported it; nil for older versions
+	config  *api.RunningConfig // as the engine reported it; nil if it has not
 }
 
 // runs returns what is known about the configuration of process p.
@@ -83,7 +83,7 @@ func (a *Agent) restartRequired(run engineRun, d drift, spec *agentapi.Spec, has
 	switch {
 	case run.config == nil:
 		if run.spec == nil && run.hash != "" && run.hash != hash {
-			all = append(all, agentapi.Change{Attribute: "configuration", From: "modified (this engine version reports no details)", To: "as declared", Restart: true})
+			all = append(all, agentapi.Change{Attribute: "configuration", From: "modified (the engine reports no details)", To: "as declared", Restart: true})
 		}
 	case len(all) == 0 || len(d.overridden) > 0 || a.deviates(run, spec):
 		all = d.restart

@@ -45,7 +45,7 @@ func (a *Agent) observe(ctx context.Context) (_ agentapi.Status, stalled bool) {
 		Stores:    []agentapi.StoreStatus{},
 	}
 	own := build.Own()
-	st.Agent.Level, st.Agent.Revision = own.Level, int(own.Revision)
+	st.Agent.Level, st.Agent.Release = own.Level, own.Release
 	st.PKI = a.certs.Known()
 	if spec == nil {
 		st.Problems = problems

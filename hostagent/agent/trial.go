@@ -25,6 +25,8 @@ const observationGap = 2 * time.Minute
 type trialClock struct {
 	read time.Time // when a stall, or an engine loading its data within the allowed time, was last seen
 	seen time.Time // the previous observation
+	// inspected is the start of the last trial whose previous binary was found fit for a rollback.
+	inspected time.Time
 }
 
 // restart gives the engine its full time again. A stalled disk is not evidence against a binary.
@@ -77,7 +79,7 @@ func membershipProblem(s *api.NodeStores) string {
 	for _, st := range s.Stores {
 		for _, p := range st.Partitions {
 			switch {
-			case p.Quarantined(): // no rollback: the previous binary may ignore the quarantine and serve the data
+			case p.Quarantined(): // no rollback: the quarantine is kept on disk, whichever binary runs
 			case p.Error != "":
 				return p.Error
 			case p.Waiting != "":

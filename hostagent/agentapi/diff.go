@@ -72,7 +72,7 @@ func RestartRequired(running, inForce *Spec) []Change {
 // directories.
 func needsRestart(attr string) bool {
 	if option, ok := optionLifecycles.Find(attr); ok {
-		return !option.Reloadable()
+		return !option.Reloadable
 	}
 	if attr == "wal_failover.prev_path" {
 		return false

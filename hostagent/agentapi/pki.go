@@ -23,7 +23,7 @@ type PKI struct {
 	Exposed bool `json:"exposed,omitempty"`
 	// External means that the certificates come from an external CA, and that the node issues none.
 	External bool `json:"external,omitempty"`
-	// SupportsRoles means that the agent implements Signer.
+	// SupportsRoles is always true. Only the provider of 0.6.0 reads it.
 	SupportsRoles bool `json:"supports_roles,omitempty"`
 	// CACopy is the state of the CA's copies on the node's data disks. It is empty if the node keeps no copies.
 	CACopy CACopy `json:"ca_copy,omitempty"`

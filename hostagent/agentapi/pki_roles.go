@@ -106,7 +106,6 @@ func (c *Client) CAs(ctx context.Context) (PKIBundle, error) {
 }
 
 // ExportPKIToServer is ExportPKI for the named server. The agent refuses if its spec lists that node as a client node.
-// The name is a query parameter because older agents refuse unknown fields in the body.
 func (c *Client) ExportPKIToServer(ctx context.Context, server string, recipients []string) (PKIBundle, error) {
 	return call[PKIBundle](ctx, c, http.MethodPost, "/v1/pki/export?server="+url.QueryEscape(server), Recipients{recipients})
 }

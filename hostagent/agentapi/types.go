@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // Spec is the desired state of a node. It is sent by the provider or written by hand. Unknown fields are rejected.
@@ -57,8 +58,7 @@ type Spec struct {
 	// New indicates that no server of the cluster has ever run, so a majority may bootstrap it. Otherwise bootstrapping
 	// requires all servers.
 	New bool `json:"new,omitempty"`
-	// AwaitSetup makes a store that is created for this spec refuse clients until the cluster's setup is complete. Send it
-	// only to an agent with Agent.SupportsSetup.
+	// AwaitSetup makes a store that is created for this spec refuse clients until the cluster's setup is complete.
 	AwaitSetup bool `json:"await_setup,omitempty"`
 	// ReplaceLost allows a store whose disk is blank to be recreated. The server then rejoins as a new member. Set it
 	// on one node at a time.
@@ -265,8 +265,8 @@ const (
 	PartEngine       = "engine"
 )
 
-// String returns a text such as "disks: grow the ext4 of /dev/nvme0n1 from 10G to 12G". Agents of version 0.1.0 include
-// the changed values of steps, which may be secret, so String removes them.
+// String returns a text such as "disks: grow the ext4 of /dev/nvme0n1 from 10G to 12G". The plan that upgrades an agent of 0.1.0
+// still shows its operations. They include the changed values of steps, which may be secret, so String removes them.
 func (o Operation) String() string {
 	text := o.Text
 	if o.Part == PartProvision && strings.Contains(text, "→") {
@@ -351,15 +351,16 @@ type Agent struct {
 	SHA256    string    `json:"sha256,omitempty"` // of its binary
 	PID       int       `json:"pid"`
 	StartedAt time.Time `json:"started_at"`
-	// AcceptsOptions is false for agents that refuse a spec with Options or a locality.
+	// Level is the newest format level that its binary supports. It and Release are 0 if the agent is too old to report them.
+	Level   uint64        `json:"level,omitempty"`
+	Release build.Release `json:"revision,omitempty"`
+	// AcceptsOptions and SupportsSetup are always true. Only the provider of 0.6.0 reads them.
 	AcceptsOptions bool `json:"accepts_options,omitempty"`
-	// SupportsSetup means that the agent accepts Spec.AwaitSetup.
-	SupportsSetup bool `json:"supports_setup,omitempty"`
-	// Level is the newest format level that its binary supports, and Revision counts the other changes that older
-	// binaries mishandle. Both are 0 from releases up to 0.2.0.
-	Level    uint64 `json:"level,omitempty"`
-	Revision int    `json:"revision,omitempty"`
+	SupportsSetup  bool `json:"supports_setup,omitempty"`
 }
+
+// Support returns what the agent's binary supports.
+func (a Agent) Support() build.Support { return build.Support{Level: a.Level, Release: a.Release} }
 
 // Engine states.
 const (

@@ -5,7 +5,6 @@ package rotation
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
@@ -18,9 +17,6 @@ type ClientNode struct {
 	Hosts    []string
 	Rotation string
 }
-
-// ErrOutdated means that an agent can only pass a CA to a client node together with its key.
-var ErrOutdated = errors.New("an agent is too old for client nodes without the CA key")
 
 // matches reports whether a node has the wanted certificate, which also has the name that other nodes dial.
 func (c ClientNode) matches(p agentapi.PKI) bool {
@@ -43,23 +39,16 @@ func split(names []string, want Want) (servers, clients []string) {
 
 // provide returns the next Trust or Sign step for a client node, or nil if it needs none. The step involves only that
 // node and the server named by source.
-func provide(nodes map[string]agentapi.PKI, name string, want ClientNode, newest, source string) (*Step, error) {
+func provide(nodes map[string]agentapi.PKI, name string, want ClientNode, newest, source string) *Step {
 	p := nodes[name]
-	supported := p.SupportsRoles && nodes[source].SupportsRoles
 	trusts := len(p.CAs) > 0 && p.CAs[0].Fingerprint == newest
 	switch {
-	case !supported && trusts && p.CAKey:
-		return nil, nil // the client node issues its own certificates until it is upgraded
-	case !p.SupportsRoles:
-		return nil, fmt.Errorf("%w: upgrade %s, and try again", ErrOutdated, name)
-	case !supported:
-		return nil, fmt.Errorf("%w: upgrade the servers, and try again", ErrOutdated)
-	case !trusts || p.CAKey:
-		return &Step{Do: Trust, Node: name, From: source, CA: newest}, nil
+	case !trusts || p.CAKey: // 0.1.1 stored the CA key on client nodes
+		return &Step{Do: Trust, Node: name, From: source, CA: newest}
 	case p.Certificate == nil || p.Certificate.Issuer == newest && !want.matches(p):
-		return &Step{Do: Sign, Node: name, From: source, CA: newest}, nil
+		return &Step{Do: Sign, Node: name, From: source, CA: newest}
 	}
-	return nil, nil
+	return nil
 }
 
 // takeAsClientNode performs a Trust or Sign step.

@@ -17,12 +17,12 @@ import (
 func TestClientNodes(t *testing.T) {
 	const server = "a cas=ca1 key cert=ca1\n"
 	for name, tc := range map[string]struct {
-		nodes, old string
-		want       Want
-		signed     bool // web has a client node certificate for the rotation ""
-		rotation   string
-		steps      string
-		err        error
+		nodes    string
+		want     Want
+		signed   bool // web has a client node certificate for the rotation ""
+		rotation string
+		steps    string
+		err      error
 	}{
 		"new cluster":    {nodes: "a\nweb", steps: "make a, trust web, sign web"},
 		"nothing to do":  {nodes: server + "web cas=ca1 cert=ca1", signed: true},
@@ -32,22 +32,14 @@ func TestClientNodes(t *testing.T) {
 		"replaced":       {nodes: server + "web cas=ca1 cert=ca1", signed: true, want: Want{Replace: []string{"web2"}}, steps: "sign web"},
 		"new CA": {nodes: server + "web cas=ca1 cert=ca1", signed: true, want: Want{CARotation: "2"},
 			steps: "make a, trust web, issue a, sign web, forget a, forget web"},
-		"added while a server is down":           {nodes: server + "web", want: Want{Silent: []string{"b"}}, steps: "trust web, sign web"},
-		"its own CA is not adopted":              {nodes: server + "web cas=ca2,ca1 key cert=ca2", steps: "trust web, sign web, forget web"},
-		"all servers are lost":                   {nodes: "a\nweb cas=ca1 cert=ca1", signed: true, steps: "make a, trust web, sign web, forget web"},
-		"no server responds":                     {nodes: "web cas=ca1 key cert=ca1", err: ErrNoKey},
-		"all agents are old":                     {nodes: server + "web", old: "a web", err: ErrOutdated},
-		"only the server is old":                 {nodes: server + "web", old: "a", err: ErrOutdated},
-		"old agents keep working":                {nodes: server + "web cas=ca1 key cert=ca1", old: "a web"},
-		"old agents get no new CA":               {nodes: server + "web cas=ca1 key cert=ca1", old: "a web", want: Want{CARotation: "2"}, steps: "make a", err: ErrOutdated},
-		"the key was deleted before a downgrade": {nodes: server + "web cas=ca1 cert=ca1", signed: true, old: "a web", err: ErrOutdated},
-		"an old agent keeps working":             {nodes: server + "web cas=ca1 key cert=ca1", old: "web"},
-		"an old agent gets no key":               {nodes: server + "web", old: "web", err: ErrOutdated},
+		"added while a server is down": {nodes: server + "web", want: Want{Silent: []string{"b"}}, steps: "trust web, sign web"},
+		"its own CA is not adopted":    {nodes: server + "web cas=ca2,ca1 key cert=ca2", steps: "trust web, sign web, forget web"},
+		"all servers are lost":         {nodes: "a\nweb cas=ca1 cert=ca1", signed: true, steps: "make a, trust web, sign web, forget web"},
+		"no server responds":           {nodes: "web cas=ca1 key cert=ca1", err: ErrNoKey},
 	} {
 		t.Run(name, func(t *testing.T) {
 			nodes := map[string]agentapi.PKI{}
 			for name, n := range parseNodes(t, tc.nodes).nodes {
-				n.pki.SupportsRoles = !strings.Contains(" "+tc.old+" ", " "+name+" ")
 				if name == "web" && tc.signed {
 					n.pki.Certificate.ClientNode = true
 				}

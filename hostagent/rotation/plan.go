@@ -159,12 +159,9 @@ func next(nodes map[string]agentapi.PKI, want Want) (*Step, error) {
 			return &Step{Do: Import, Node: n, From: source, CA: newest}, nil
 		}
 	}
-	if i := slices.IndexFunc(servers, func(n string) bool { return nodes[n].SupportsRoles }); i >= 0 && len(clients) > 0 {
-		source = servers[i] // all servers have the key by now
-	}
 	for _, n := range clients {
-		if s, err := provide(nodes, n, want.Clients[n], newest, source); s != nil || err != nil {
-			return s, err
+		if s := provide(nodes, n, want.Clients[n], newest, source); s != nil {
+			return s, nil
 		}
 	}
 	// Each remaining step requires all nodes to be responsive and up to date.

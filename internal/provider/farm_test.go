@@ -29,6 +29,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // farm is an in-process fake of SSH machines, whose agents and engines respond like real ones. The machines outlive
@@ -159,7 +160,7 @@ func (p *farmPlatform) Ensure(_ context.Context, c platform.Cluster, progress fu
 			return nil, fmt.Errorf("node %s: nothing there belongs to this cluster", n.Name)
 		}
 		if m == nil || m.blank {
-			m = &machine{f: p.farm, name: n.Name, size: 10 << 30, pki: agentapi.PKI{Recipient: "age1" + n.Name, SupportsRoles: true}}
+			m = &machine{f: p.farm, name: n.Name, size: 10 << 30, pki: agentapi.PKI{Recipient: "age1" + n.Name}}
 			m.agent, m.engine = httptest.NewServer(agentapi.Handler(m)), httptest.NewServer(http.HandlerFunc(p.serve))
 			p.t.Cleanup(m.agent.Close)
 			p.t.Cleanup(m.engine.Close)
@@ -246,7 +247,7 @@ func (w farmCommunicator) DialContext(ctx context.Context, network, address stri
 func (m *machine) Status(context.Context) agentapi.Status {
 	m.f.mu.Lock()
 	defer m.f.mu.Unlock()
-	st := agentapi.Status{Node: m.name, Agent: agentapi.Agent{Version: "test", SHA256: m.program}, Spec: m.spec, Engine: agentapi.Engine{State: agentapi.EngineNone}, PKI: &m.pki}
+	st := agentapi.Status{Node: m.name, Agent: agentapi.Agent{Version: "test", SHA256: m.program, Level: build.Own().Level, Release: build.Current}, Spec: m.spec, Engine: agentapi.Engine{State: agentapi.EngineNone}, PKI: &m.pki}
 	if m.spec == nil {
 		return st
 	}

@@ -45,7 +45,6 @@ func TestNewRunners(t *testing.T) {
 		}
 	}
 	const processes = "systemctl show -p MainPID 'holdfast*.service' | sort"
-	const dnsToken = "dns_token = \"6f1d7c0e-5b0a-4c55-9d55-3a1f0b6c2e11\"\ndns_token_version = 1\n"
 	pin := fmt.Sprintf("binary_version = %q\n", build.VersionOf(released))
 	current := build.VersionOf(terraform.Built(t))
 
@@ -72,7 +71,7 @@ func TestNewRunners(t *testing.T) {
 	}
 
 	t.Log("upgrade")
-	pin = fmt.Sprintf("binary_version = %q\n", current) + dnsToken
+	pin = fmt.Sprintf("binary_version = %q\n", current)
 	newRunner(pin)
 	f.tf.Apply(t)
 	runs("b", terraform.Built(t))

@@ -17,7 +17,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
@@ -39,10 +38,6 @@ const generatedSteps = 6
 // zone-reboots is stuck if a server loses its vote during a reboot, as in 0.6.0.
 func TestOperations(t *testing.T) {
 	programs := findPrograms(t)
-	release, err := build.Inspect(os.Getenv("HOLDFAST_RELEASED_BINARY"))
-	if err != nil {
-		t.Fatal(err)
-	}
 	// Unlike t.Parallel, a group starts the sequences in order, so that no tour runs alone at the end.
 	var running errgroup.Group
 	running.SetLimit(*sideBySide)
@@ -55,7 +50,6 @@ func TestOperations(t *testing.T) {
 				if err != nil {
 					t.Fatal(err)
 				}
-				s.EarlyRelease = release.Revision < build.RevisionMove
 				ours := compare(t, s, programs)
 				if !t.Failed() && !ours.Completed() {
 					incomplete(t, "no program recovered from a step of ", s)

@@ -11,6 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // ThreeNodes returns a local three-node cluster with default settings.
@@ -87,10 +88,15 @@ func ConvergedStatus(t *testing.T, d spec.Cluster, name string) agentapi.Status 
 	if !ok {
 		t.Fatalf("there is no spec of %s", name)
 	}
-	st := agentapi.Status{Node: name, Agent: agentapi.Agent{Version: "1.0.0"}, Spec: spec, Engine: agentapi.Engine{State: agentapi.EngineRunning}}
+	st := agentapi.Status{Node: name, Agent: CurrentAgent(), Spec: spec, Engine: agentapi.Engine{State: agentapi.EngineRunning}}
 	for _, s := range spec.Stores {
 		st.Stores = append(st.Stores, agentapi.StoreStatus{Path: s.Path, Device: s.Device, SizeBytes: 1, Backend: spec.RaftLogStore.Backend})
 	}
 	st.Side = &agentapi.StoreStatus{Path: spec.SideDisk.Path, Device: spec.SideDisk.Device, SizeBytes: 1}
 	return st
+}
+
+// CurrentAgent returns what an agent of this release reports about itself.
+func CurrentAgent() agentapi.Agent {
+	return agentapi.Agent{Version: "1.0.0", Level: build.Own().Level, Release: build.Current}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -111,10 +112,11 @@ var (
 		n, err := agentapi.ParseSize(value)
 		return err == nil && n > 0
 	})
-	exactVersion = matches("version", `^(0|[1-9]\d*)\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`, "not an exact version", "Write it as holdfast version prints it.")
-	// Releases before 0.3.0 do not reliably report their version.
-	reportedVersion = matches("version", `^(0\.([3-9]|[1-9]\d+)\.|[1-9])`, "older than 0.3.0, the first version that can be pinned", "To keep this version, set binary instead.")
-	hostKey         = Is("host key", "ssh-keyscan -t ed25519 ADDRESS prints a known_hosts line; compare it with the key on the machine's console.", func(line string) error {
+	exactVersion     = matches("version", `^(0|[1-9]\d*)\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`, "not an exact version", "Write it as holdfast version prints it.")
+	supportedVersion = holds("version", fmt.Sprintf("older than %v, the oldest release that this version can manage", build.Previous),
+		fmt.Sprintf("Pin %v or later. To stay on the older release, keep using its provider or its holdfast cluster.", build.Previous),
+		func(value string) bool { return !build.VersionTooOld(value) })
+	hostKey = Is("host key", "ssh-keyscan -t ed25519 ADDRESS prints a known_hosts line; compare it with the key on the machine's console.", func(line string) error {
 		_, err := spec.HostKey(line)
 		return err
 	})
@@ -140,7 +142,7 @@ var dsaLine = regexp.MustCompile(`(^|\s)ssh-dss\s+AAAAB3NzaC1kc3M[0-9A-Za-z+/]+=
 
 // binaryVersion accepts a version that a cluster can be pinned to.
 func binaryVersion(value string) *problem.Error {
-	return cmp.Or(exactVersion(value), reportedVersion(value))
+	return cmp.Or(exactVersion(value), supportedVersion(value))
 }
 
 // CloudName accepts a Compute Engine resource name. of is the kind of resource, for the error message.

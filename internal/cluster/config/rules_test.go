@@ -42,11 +42,11 @@ func TestRuleKeysNameAttributes(t *testing.T) {
 func TestBinaryVersion(t *testing.T) {
 	const (
 		inexact = "this is not an exact version"
-		tooOld  = "this is older than 0.3.0, the first version that can be pinned"
+		tooOld  = "this is older than 0.6.0, the oldest release that this version can manage"
 	)
 	for value, want := range map[string]string{
-		"0.3.0": "", "0.5.0-dev": "", "0.10.2": "", "1.0.0-rc.1": "",
-		"0.2.0": tooOld, "0.1.0-dev": tooOld,
+		"0.6.0": "", "0.7.0-dev": "", "0.10.2": "", "1.0.0-rc.1": "",
+		"0.5.0": tooOld, "0.1.0-dev": tooOld,
 		"0.5": inexact, "v0.5.0": inexact, "~> 0.5.0": inexact, "latest": inexact,
 	} {
 		got := ""

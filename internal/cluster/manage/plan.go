@@ -9,11 +9,11 @@ import (
 	"os"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -131,9 +131,8 @@ func (c *Cluster) planResume(ctx context.Context, p *Plan) {
 	for _, name := range c.Want.Names() {
 		p.add(plan.Operation{Kind: plan.KindStartEngine, Node: name, Text: "start its agent and engine", Effect: plan.EffectStart})
 	}
-	if p.seen.unfinished() && !c.Want.KeepLevel {
-		p.add(plan.RaisesLevel(observe.DefaultPartition))
-	}
+	oldData := run.MayUpgradeData(ctx, p.seen.at, p.seen.ID, c.Want, p.binary)
+	p.add(plan.UnobservedLevel(c.Want, build.VersionOf(p.binary), oldData, p.seen.unfinished())...)
 	p.warn(problem.Error{What: "Host agents do not respond", Why: "No agent reports the cluster's configuration, so it cannot be compared with the file",
 		Next: "An apply starts the agents, and stops if the cluster does not match the file. Apply first, and change the file afterwards."})
 	c.planOwnership(p)

@@ -146,19 +146,20 @@ func TestRemovalRecognizesDisks(t *testing.T) {
 	})
 }
 
-// An agent of 0.2.0 rejects observer_keys in the dry run, but it is upgraded before it gets the spec.
+// An old agent rejects the spec in the dry run, but it is upgraded before it gets the spec.
 func TestPlanAddsObserversWithUpgrade(t *testing.T) {
 	for name, tc := range map[string]struct {
 		agent agentapi.Agent
 		warns bool
 	}{
-		"an agent of 0.2.0":            {agent: agentapi.Agent{SHA256: "old", AcceptsOptions: true}},
-		"an agent that knows the keys": {agent: agentapi.Agent{SHA256: "old", Level: build.Own().Level, Revision: int(build.Own().Revision)}, warns: true},
+		"an old agent":                 {agent: agentapi.Agent{SHA256: "old"}},
+		"an agent that knows the keys": {agent: agentapi.Agent{SHA256: "old", Level: build.Own().Level, Release: build.Current}, warns: true},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			c, at := converged(t)
 			for _, a := range at.Agents {
 				a.State.Agent, a.Rejection = tc.agent, &agentapi.Error{What: "the node spec is refused", Field: "observer_keys"}
+				a.State.Engine = agentapi.Engine{State: agentapi.EngineStopped}
 			}
 			at.Serve(t)
 			c.Want.Options.ObserverKeys = []string{"ssh-ed25519 AAAA"}

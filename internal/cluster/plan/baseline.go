@@ -12,7 +12,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -45,8 +44,10 @@ type NodeBaseline struct {
 	// Version and Binary identify the agent's binary.
 	Version string `json:"version,omitempty"`
 	Binary  string `json:"binary,omitempty"`
-	// Revision is that of the agent, or 0 if it was not reported or recorded.
-	Revision build.Revision `json:"revision,omitempty"`
+	// OldEngine is set if an engine that is too old runs, or may start at any time.
+	OldEngine bool `json:"old_engine,omitempty"`
+	// OldData is set if the server's stores may have a level below the floor.
+	OldData bool `json:"old_data,omitempty"`
 	// Backend is the backend of the logs on disk.
 	Backend  string   `json:"backend,omitempty"`
 	StoreIDs []string `json:"store_ids,omitempty"`
@@ -86,6 +87,8 @@ type Observation struct {
 	Binary        string
 	BinaryVersion string
 	BinaryRefused *problem.Error
+	// BinaryTooOld is set if that binary is of a release before the previous one.
+	BinaryTooOld *problem.Error
 	// Owners has the owners of the nodes that join a cluster.
 	Owners Owners
 	// LevelRaised is as in Baseline.
@@ -127,7 +130,7 @@ func (b Baseline) node(n observe.Node, want *agentapi.Spec, pending agentapi.Pen
 	st := n.Status
 	is := NodeBaseline{Responds: true, Running: EngineHasProcess(st.Engine.State), Version: st.Agent.Version, Binary: st.Agent.SHA256,
 		Backend: BackendOnDisk(st), NoSpec: st.Spec == nil, RestartRequired: st.Engine.RestartRequired}
-	is.Revision = build.Revision(st.Agent.Revision)
+	is.OldEngine, is.OldData = runsOldEngine(st), hasOldData(st)
 	is.Hung = st.Engine.State == observe.EngineUnresponsive
 	is.RotatingCA = st.PKI != nil && !st.PKI.External && len(st.PKI.CAs) > 1
 	for _, s := range st.Stores {
@@ -154,7 +157,7 @@ func (b Baseline) node(n observe.Node, want *agentapi.Spec, pending agentapi.Pen
 	return is
 }
 
-// hostOperation converts an operation of a node's agent. Released agents identify the wiping of a disk only by the text.
+// hostOperation converts an operation of a node's agent. Agents identify the wiping of a disk only by the text.
 func hostOperation(node string, o agentapi.Operation) Operation {
 	wipes := o.Part == agentapi.PartDisks && strings.HasPrefix(o.Text, "destroy ")
 	op := Operation{Kind: KindHost, Node: node, Text: o.String(), Irreversible: wipes}

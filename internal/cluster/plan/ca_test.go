@@ -36,7 +36,7 @@ func TestCAWarnings(t *testing.T) {
 		want.CARotation = tc.rotation
 		seen := Observation{Nodes: observe.Nodes{}}
 		for _, node := range old.Names() {
-			seen.Nodes[node] = observe.Node{Name: node, Status: agentapi.Status{PKI: &tc.reported}}
+			seen.Nodes[node] = observe.Node{Name: node, Status: agentapi.Status{Agent: clustertest.CurrentAgent(), PKI: &tc.reported}}
 		}
 		recorded := Baseline{}.Next("id", old, seen)
 		for caller, result := range map[string]Result{

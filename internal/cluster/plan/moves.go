@@ -145,8 +145,6 @@ func Reinstalls(want spec.Cluster) Operations {
 		all = append(all, Operation{Kind: KindStartAgent, Node: name, Effect: EffectRestart, Conditional: true,
 			Text: "set up its machine with its existing disks, and restart the engine if it is out of date"})
 	}
-	if !want.KeepLevel {
-		all = append(all, RaisesLevel(observe.DefaultPartition))
-	}
+	all = all.With(UnobservedLevel(want, want.BinaryVersion, true, true)...)
 	return all.With(settings(nil, want.Settings)...)
 }

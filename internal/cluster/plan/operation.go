@@ -44,7 +44,8 @@ const (
 	KindLeave        Kind = "leave"
 	KindReplaceStore Kind = "replace-store"
 	KindSpec         Kind = "spec"
-	KindHost         Kind = "host" // a change that an agent makes to its host
+	KindHost         Kind = "host"         // a change that an agent makes to its host
+	KindUpgradeData  Kind = "upgrade-data" // engines do it when they start
 	KindStartEngine  Kind = "start-engine"
 	KindRestartHung  Kind = "restart-hung" // not gated: the engine serves nothing, and the others may need it for a quorum
 	KindMove         Kind = "move"         // several servers get new addresses; not gated for a server without a leader
@@ -72,6 +73,7 @@ var stages = map[Kind]Stage{
 	KindSpec:         StageSpecs,
 	KindHost:         StageSpecs,
 	KindStartEngine:  StageSpecs,
+	KindUpgradeData:  StageSpecs,
 	KindRestartHung:  StageSpecs,
 	KindMove:         StageSpecs,
 	KindJoin:         StageLeave, // new servers join first; with no server to remove, StageSpecs does the work

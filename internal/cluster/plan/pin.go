@@ -83,6 +83,9 @@ func NoPinnedBinary(pin, why string) *problem.Error {
 
 // CheckPinned returns an error if want uses anything that the binary of its pinned version lacks.
 func CheckPinned(binary build.Support, want spec.Cluster) error {
+	if p := CheckRelease(binary); p != nil {
+		return p
+	}
 	lacks := lackedBy(binary, want)
 	if len(lacks) == 0 {
 		return nil

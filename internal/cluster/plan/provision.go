@@ -20,7 +20,7 @@ func Provisions(name string) Operation {
 	return Operation{Kind: KindProvision, Node: name, Text: "run provisioning steps, and check its health", Effect: EffectProvision}
 }
 
-// RunsStep reports whether an agent's operation, given as its line, runs a provisioning step. Released agents distinguish
+// RunsStep reports whether an agent's operation, given as its line, runs a provisioning step. Agents distinguish
 // that from forgetting a step only by the text.
 func RunsStep(line string) bool {
 	text, ok := strings.CutPrefix(line, agentapi.PartProvision+": ")

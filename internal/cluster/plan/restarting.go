@@ -11,7 +11,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // The reasons for a restart that are not attributes of the spec, as agents report them.
@@ -29,30 +28,11 @@ func (s Restart) Operation() Operation {
 	return o
 }
 
-// plannedFor is Operation for a restart without a conversion, under an agent of the given revision. The restart is
-// conditional if only the agent's age requires it. Its engine may already be able to reload the options, and then does so
-// when any other change causes a reload.
-func (s Restart) plannedFor(agent build.Revision) Operation {
-	o := s.Operation()
-	for _, reason := range s.Reasons {
-		if !reloadedOnlyAfter(agent, reason) {
-			return o
-		}
-	}
-	o.Conditional = true
-	o.Text = "restart the engine if its older version does not reload the change (" + strings.Join(s.Why, "; ") + ")"
-	return o
-}
-
 // restart returns the restart that a running engine needs after the given changes to its spec and, if upgrade is set,
 // after its agent gets a new binary.
 func (n NodeBaseline) restart(want spec.Cluster, name string, changes []agentapi.Change, upgrade bool) Restart {
-	agent := n.Revision
-	if upgrade {
-		// The next agent decides, and it may be older. The engine restarts anyway, so the plan approves any agent's reasons.
-		agent = unknownRevision
-	}
-	required := compose(n.RestartRequired, restartingChanges(agent, changes))
+	restarting := slices.DeleteFunc(slices.Clone(changes), func(c agentapi.Change) bool { return !c.Restart })
+	required := compose(n.RestartRequired, restarting)
 	r := Restart{Node: name, Why: Changes(required), Reasons: attributes(required)}
 	add := func(reason, why string) {
 		if !slices.Contains(r.Reasons, reason) {

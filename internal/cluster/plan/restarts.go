@@ -236,8 +236,7 @@ func IsConverted(nodes []Node, name string) string {
 // After a stall, a data disk has to receive what the side disk has. No server is stopped in that time, but a plan does not
 // refuse a change because of it: the apply waits.
 
-// FailbackTime is how long a step waits for data disks that respond again. Engines before 0.4.0 report that their disk keeps up
-// only a minute after a stall.
+// FailbackTime is how long a step waits for data disks that respond again.
 const FailbackTime = 3 * time.Minute
 
 // Failback describes the failbacks that an apply can wait for, or returns the empty string.

@@ -9,7 +9,6 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -50,9 +49,7 @@ func For(id string, old, want spec.Cluster, b Baseline) Operations {
 	for _, name := range leaving {
 		ops = append(ops, removes(old, want, name))
 	}
-	if !want.KeepLevel && (!b.LevelRaised || slices.ContainsFunc(ops, b.changesBinary)) {
-		ops = append(ops, RaisesLevel(observe.DefaultPartition))
-	}
+	ops = append(ops, b.levelOperations(want, ops)...)
 	return ops.withDrains(old, want).With(settings(old.Settings, want.Settings)...)
 }
 
@@ -105,7 +102,7 @@ func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []
 		start.Reasons = restart.Reasons // the engine's supervisor may start it first, with the old spec
 		add(start)
 	case restart.Convert == "" && len(restart.Reasons) > 0:
-		add(restart.plannedFor(n.Revision))
+		add(restart.Operation())
 	}
 	if restart.Convert != "" {
 		add(restart.Operation())
@@ -192,11 +189,6 @@ func removes(old, want spec.Cluster, name string) Operation {
 // StartsEngine returns the operation that starts an engine.
 func StartsEngine(name string) Operation {
 	return Operation{Kind: KindStartEngine, Node: name, Text: "start engine", Effect: EffectStart}
-}
-
-// RaisesLevel returns the operation after which engines write formats that earlier versions cannot read.
-func RaisesLevel(partition string) Operation {
-	return Operation{Kind: KindRaiseLevel, Text: "allow new formats in the partition " + partition + ", if all engines support them", Irreversible: true}
 }
 
 // Restores returns the operation that restores a snapshot into a new cluster.

@@ -15,7 +15,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // converged returns the observation of a cluster that matches d, and runs the binary with the sum "old".
@@ -23,7 +22,7 @@ func converged(t *testing.T, d spec.Cluster) Observation {
 	t.Helper()
 	seen := Observation{Machines: clustertest.Machines(d), Nodes: observe.Nodes{}, Pending: observe.Pending{}, Platform: platform.Pending{}}
 	for _, name := range d.Names() {
-		st := agentapi.Status{Agent: agentapi.Agent{Version: "1.0.0"}, Spec: clustertest.Specs(d)[name], Engine: agentapi.Engine{State: agentapi.EngineRunning}}
+		st := agentapi.Status{Agent: clustertest.CurrentAgent(), Spec: clustertest.Specs(d)[name], Engine: agentapi.Engine{State: agentapi.EngineRunning}}
 		if !d.Nodes[name].Client {
 			st = clustertest.ConvergedStatus(t, d, name)
 			st.Stores[0].ID = "store-" + name
@@ -49,7 +48,6 @@ func TestFor(t *testing.T) {
 		reconnect = "reconnect to its agent or start it, and restart the engine if it is out of date or hung"
 		raise     = "allow new formats in the partition default, if all engines support them (cannot be undone)"
 		rate      = "limits.request_limits.read_rate: (nothing) → 5"
-		ifOlder   = "restart the engine if its older version does not reload the change (" + rate + ")"
 		noCache   = "raft_logstore.disable_log_cache: false → true"
 	)
 	withoutCache := func(d *spec.Cluster) {
@@ -57,9 +55,6 @@ func TestFor(t *testing.T) {
 	}
 	onlyA := func(d *spec.Cluster) { delete(d.Nodes, "b"); delete(d.Nodes, "c") }
 	withRate := func(d *spec.Cluster) { d.Options.Limits.RequestLimits.ReadRate = 5 }
-	revision := func(r build.Revision) func(*agentapi.Status) {
-		return func(st *agentapi.Status) { st.Agent.Revision = int(r) }
-	}
 	for name, tc := range map[string]struct {
 		ssh      bool
 		both     func(*spec.Cluster) // changes the old and the new configuration
@@ -134,35 +129,17 @@ func TestFor(t *testing.T) {
 			seen:   func(o Observation) { o.change("a", func(st *agentapi.Status) { st.Spec.Log.Level = "debug" }) },
 			want:   []string{"node a: spec: log.level: debug → warn"},
 		},
-		"only older agents restart for a rate": { // fails if restartingChanges ignores the revision
-			change: withRate,
-			seen: func(o Observation) {
-				o.change("a", revision(build.RevisionRates))
-				o.change("b", revision(build.RevisionTokens))
-			},
-			want: []string{"node a: spec: " + rate, "node b: spec: " + rate, "node c: spec: " + rate,
-				"node b: " + ifOlder, "node c: " + ifOlder},
-		},
 		"a rate for an engine that is older than its agent": {
 			both:   onlyA,
 			change: withRate,
 			seen: func(o Observation) {
-				o.change("a", revision(build.RevisionRates))
 				o.change("a", func(st *agentapi.Status) {
-					st.Engine.RestartRequired = []agentapi.Change{{Attribute: reasonBinary, From: "0.3.0", To: "1.0.0", Restart: true}}
+					st.Engine.RestartRequired = []agentapi.Change{{Attribute: reasonBinary, From: "0.6.0", To: "1.0.0", Restart: true}}
 				})
 			},
-			want: []string{"node a: spec: " + rate, "node a: restart engine (binary: 0.3.0 → 1.0.0)", raise},
+			want: []string{"node a: spec: " + rate, "node a: restart engine (binary: 0.6.0 → 1.0.0)", raise},
 		},
-		"a rate and a binary that may be older": {
-			both:     onlyA,
-			change:   withRate,
-			seen:     func(o Observation) { o.change("a", revision(build.RevisionRates)) },
-			baseline: func(b *Baseline) { b.Binary = "new" },
-			want: []string{"node a: program: 1.0.0 → another build (sha256 new)", "node a: spec: " + rate,
-				"node a: restart engine (" + rate + "; its new binary)", raise},
-		},
-		"an option that every agent reloads": {
+		"an option that is reloaded": {
 			both:   onlyA,
 			change: func(d *spec.Cluster) { d.Options.NodeMeta = map[string]string{"rack": "1"} },
 			want:   []string{"node a: spec: node_meta.rack: (nothing) → (a value)"},

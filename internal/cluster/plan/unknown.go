@@ -199,6 +199,7 @@ var inputsOf = map[Kind][]string{
 	KindReplaceStore: {"replace_store"},
 	KindMove:         {"address", "cluster_address"},
 	KindConvert:      {"raft_logstore.backend"},
+	KindUpgradeData:  binaryAttributes,
 	KindRaiseLevel:   append([]string{"rollout"}, binaryAttributes...),
 	KindRestore:      {"restore_from", "restore_keep_acls"},
 }

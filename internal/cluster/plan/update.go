@@ -99,6 +99,7 @@ type Result struct {
 // Compute plans an update from what run.ObserveUpdate has observed for it.
 func Compute(u Update, seen Observation) Result {
 	r := Result{Findings: u.Refusals(seen)}
+	u.refuseOldPrograms(&r, seen)
 	if len(r.Errors) > 0 {
 		return r
 	}
@@ -135,10 +136,10 @@ func Compute(u Update, seen Observation) Result {
 		r.Warnings = append(r.Warnings, DryRun(seen.Pending, seen.Rejected, before)...)
 	}
 	r.OnApply.Warnings = append(r.Operations.Warnings(u.Want), present(base.caNotice(u.Old, u.Want, r.Operations))...)
-	if seen.BinaryRefused != nil {
+	if seen.BinaryRefused != nil && len(r.OnApply.Errors) == 0 { // it may repeat the refusal of an old program
 		p := *seen.BinaryRefused
 		if u.Tolerate == TolerateAll {
-			p.Next += " To destroy the cluster with this binary, run terraform destroy -refresh=false."
+			p.Next += "\n" + destroyAnyway
 		}
 		r.OnApply.Errors = append(r.OnApply.Errors, p)
 	}

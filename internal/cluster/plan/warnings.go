@@ -4,10 +4,12 @@
 package plan
 
 import (
+	"fmt"
 	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -46,6 +48,8 @@ func (o Operation) precaution(want spec.Cluster) string {
 	switch {
 	case o.Effect == EffectReplace:
 		return "Each machine loses its boot disk and any local SSD."
+	case o.Kind == KindUpgradeData:
+		return fmt.Sprintf("No release before %v can read the data afterwards, and keep_level does not prevent that. Save a snapshot first.", build.Previous)
 	case o.Kind == KindRaiseLevel:
 		return "Earlier versions cannot read new formats. To be able to roll back, set rollout = { keep_level = true }. " +
 			"To keep the installed version, set binary_version to it."

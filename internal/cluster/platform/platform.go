@@ -81,11 +81,6 @@ type Device struct {
 	AllowEphemeral bool
 }
 
-// UsesCloudFields reports whether the device is selected in a way that versions up to 0.2.0 do not know.
-func (d Device) UsesCloudFields() bool {
-	return d.AllowEphemeral || d.Match.Link != "" || d.Match.EBSVolumeID != "" || d.Match.AzureLUN != ""
-}
-
 // Disk is a disk that every node gets.
 type Disk struct {
 	// SizeBytes is the size of a created disk, or the minimum size of an existing one.

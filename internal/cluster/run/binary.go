@@ -5,6 +5,7 @@ package run
 
 import (
 	"context"
+	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
@@ -16,9 +17,15 @@ import (
 )
 
 // CheckBinary returns why the binary at path must not be installed on the existing cluster with that ID, or nil. It
-// changes nothing, and accepts the binary that the cluster has already.
+// changes nothing, and accepts the binary that the cluster has already, unless that or an engine is too old.
 func CheckBinary(ctx context.Context, p platform.Platform, id string, want spec.Cluster, path string) *problem.Error {
+	if refused := checkRelease(path); refused != nil {
+		return refused
+	}
 	sum, nodes := build.Sum(path), observe.Agents(ctx, p, want.Names())
+	if refused := plan.CheckEngines(want.Location, nodes); refused != nil {
+		return refused
+	}
 	var running *build.Support // reported by an agent that runs this binary
 	responds, differs := false, false
 	for _, n := range nodes {
@@ -27,7 +34,7 @@ func CheckBinary(ctx context.Context, p platform.Platform, id string, want spec.
 		}
 		responds = responds || !n.Client()
 		if n.Status.Agent.SHA256 == sum {
-			running = new(plan.SupportOf(n.Status.Agent))
+			running = new(n.Status.Agent.Support())
 		} else {
 			differs = true
 		}
@@ -44,6 +51,20 @@ func CheckBinary(ctx context.Context, p platform.Platform, id string, want spec.
 			Next: build.InstallHint("") + " This step changed nothing."}
 	}
 	return plan.CheckBinary(support, want, plan.Formats{Nodes: nodes, Levels: levels(ctx, p, nodes)})
+}
+
+// checkRelease refuses the binary at path if it is known to be too old.
+func checkRelease(path string) *problem.Error {
+	support, err := build.Inspect(path)
+	if err != nil {
+		return nil //nolint:nilerr // CheckBinary decides about a file that is not recognized
+	}
+	return plan.CheckRelease(support)
+}
+
+// MayUpgradeData reports whether the binary at path is new to an existing cluster whose level may be below the floor.
+func MayUpgradeData(ctx context.Context, p platform.Platform, id string, want spec.Cluster, path string) bool {
+	return plan.MayHaveOldData(observe.Agents(ctx, p, want.Servers())) && !mayStart(ctx, p, id, build.Sum(path))
 }
 
 // mayStart reports whether a cluster without a running agent has this binary already, or is still being created.
@@ -83,12 +104,25 @@ func checkNewBinary(want spec.Cluster, path string) *problem.Error {
 	return plan.CheckConfiguration(support, want)
 }
 
-// checkBinary repeats the plan's check, because the level may have been raised since.
+// checkBinary repeats the plan's check, because the level may have been raised since, or an old engine started.
 func (w *Apply) checkBinary(ctx context.Context) error {
 	if !w.Adopted && len(w.Plan.Of(plan.KindUpgrade)) == 0 {
 		return nil
 	}
 	if p := CheckBinary(ctx, w.Platform, w.ID, w.Want, w.Binary); p != nil {
+		return p
+	}
+	return nil
+}
+
+// checkEngines refuses to continue beside an old engine, which the plan may have missed because its agent did not respond or it
+// was still starting.
+func (w *Apply) checkEngines(ctx context.Context) error {
+	changesBinary := slices.ContainsFunc(w.Plan, func(o plan.Operation) bool { return o.Kind == plan.KindUpgrade || o.Kind == plan.KindStartAgent })
+	if !w.Adopted && !changesBinary {
+		return nil
+	}
+	if p := plan.CheckEngines(w.Want.Location, observe.Agents(ctx, w.cluster(), w.withLeaving().Names())); p != nil {
 		return p
 	}
 	return nil

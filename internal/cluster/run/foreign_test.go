@@ -40,7 +40,7 @@ func TestProtectReplacedMachines(t *testing.T) {
 	p := &replacedMachines{Platform: &clustertest.Platform{}}
 	w := &Apply{Platform: p, ID: "1", Want: clustertest.OnMachines(), Step: t.Logf}
 	w.Want.Protected = true
-	if err := w.Protect(t.Context(), "owner", false); err != nil {
+	if err := w.Protect(t.Context(), "owner"); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := w.machines(t.Context()); err != nil {

@@ -79,6 +79,10 @@ func (w *Apply) startLeavers(ctx context.Context, observed observe.Nodes) (start
 		if !w.members.listed[name].Voter || observed[name].Status.Engine.State != agentapi.EngineStopped {
 			continue
 		}
+		if observed[name].Status.Agent.Support().TooOld() { // no apply upgrades a node that leaves
+			return nil, &problem.Cause{What: "node " + name + " cannot leave yet", Why: "the quorum needs its engine, which is too old to run beside the others",
+				Next: "Add it to nodes again and apply, and remove it with the next apply."}
+		}
 		w.Step("%s (the quorum needs it until it has left)", plan.StartsEngine(name))
 		if _, err := w.cluster().Node(name).Agent().Start(ctx); err != nil {
 			return nil, fmt.Errorf("node %s: start engine: %w", name, err)

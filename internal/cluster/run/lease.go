@@ -51,7 +51,7 @@ type lease struct {
 
 // acquireLease waits for an exclusive lease on the cluster, and renews it until done is called. The returned context is
 // canceled if the lease is lost. The agents store the lease, so it excludes applies from any Terraform state and any
-// machine. Unreachable agents are skipped, as are agents of the first release, which do not support leases.
+// machine. Unreachable agents are skipped, as are those that lack the route, which the apply is about to upgrade.
 func (w *Apply) acquireLease(ctx context.Context) (_ context.Context, done func(), err error) {
 	l := &lease{apply: w, me: self(), names: w.withLeaving().Names(), held: map[string]bool{}}
 	for _, name := range l.names {

@@ -5,9 +5,7 @@ package run
 
 import (
 	"context"
-	"errors"
 	"maps"
-	"net/http"
 	"slices"
 	"time"
 
@@ -17,9 +15,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// raiseLevel allows the engines to write new formats, now that all of them support those. It runs after the restarts,
-// because engines can be rolled back only until then. A failure does not fail the apply, and the next apply tries
-// again.
+// raiseLevel allows the engines to write the formats that they do not enable by themselves, now that all of them support those.
+// It runs after the restarts, because engines can be rolled back only until then. A failure does not fail the apply, and the
+// next apply tries again.
 func (w *Apply) raiseLevel(ctx context.Context) error {
 	creates := w.Ownership != nil
 	if w.Want.KeepLevel || !creates && len(w.Plan.In(plan.StageLevel)) == 0 {
@@ -57,9 +55,6 @@ func (w *Apply) raiseIn(ctx context.Context, leader observe.Nodes, partition str
 // levelBehind reports whether a server knows formats that the partition may not write yet.
 func levelBehind(ctx context.Context, c *api.Client, partition string) (bool, error) {
 	is, err := c.Level(ctx, partition)
-	if e, ok := errors.AsType[*api.Error](err); ok && slices.Contains([]int{http.StatusNotFound, http.StatusNotImplemented}, e.Status) {
-		return false, nil // the engine predates levels
-	}
 	return slices.Max(append(slices.Collect(maps.Values(is.Servers)), 0)) > is.Level, err
 }
 

@@ -63,20 +63,11 @@ func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]pl
 	if !ok {
 		return fmt.Errorf("node %s: the platform returned no machine with %d stores for it", name, len(w.Want.Stores))
 	}
-	spec.New, spec.ReplaceLost = w.First, recreated
+	spec.New, spec.ReplaceLost, spec.AwaitSetup = w.First, recreated, awaitSetup
+	spec.DefaultLocality = locality
 	agent := w.Platform.Node(name).Agent()
 	if err := w.awaitIdle(ctx, name); err != nil {
 		return err
-	}
-	if locality != "" || awaitSetup {
-		st, err := w.status(ctx, agent)
-		if err != nil {
-			return fmt.Errorf("node %s: %w", name, err)
-		}
-		if st.Agent.AcceptsOptions {
-			spec.DefaultLocality = locality
-		}
-		spec.AwaitSetup = awaitSetup && st.Agent.SupportsSetup // an older agent would refuse the spec
 	}
 	var res agentapi.SpecResult
 	err := w.retryUnreachable(ctx, func() (err error) {

@@ -6,6 +6,7 @@ package run
 import (
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"path/filepath"
 	"testing"
@@ -14,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // binaryFiles is a platform whose nodes have only a binary.
@@ -41,39 +43,43 @@ func (f binaryFile) ReadBinary(context.Context) ([]byte, error) {
 }
 
 func TestPinnedBinary(t *testing.T) {
-	const (
-		old     = "holdfast-supports: level=11 revision=4;"
+	binary := func(release build.Release, version string) string { // a literal would be found in this test's binary
+		return fmt.Sprintf("holdfast-supports: level=%d revision=%d; holdfast-version:%s;", formatlevel.Floor, release, version)
+	}
+	var (
+		old     = binary(build.Previous, "1.3.0")
 		rebuilt = old + " another build"
-		next    = "holdfast-supports: level=11 revision=5; holdfast-version:0.4.0;"
-		dev     = "holdfast-supports: level=11 revision=5; holdfast-version:0.4.0-dev;"
+		next    = binary(build.Current, "1.4.0")
+		dev     = binary(build.Current, "1.4.0-dev")
+		tooOld  = binary(build.Previous-1, "1.2.0")
 	)
 	type three = [3]string
 	all := three{old, old, old}
 	for name, tc := range map[string]struct {
 		pin, local, applied string
-		explicit, dnsToken  bool
+		explicit            bool
 		reported, files     three
 		want                string
 		err                 error
 	}{
 		"no pin":                       {local: next, reported: all, want: next},
-		"a new provider":               {pin: "0.3.0", local: next, reported: all, files: all, want: old},
-		"another build of the version": {pin: "0.3.0", local: rebuilt, reported: all, files: all, want: old},
-		"an explicit build":            {pin: "0.3.0", local: rebuilt, explicit: true, reported: all, want: rebuilt},
-		"an explicit other version":    {pin: "0.3.0", local: next, explicit: true, reported: all, files: all, err: plan.ErrNoPinnedBinary},
-		"an upgrade":                   {pin: "0.4.0", local: next, reported: all, files: all, want: next},
-		"a version that no one has":    {pin: "0.3.1", local: next, reported: all, files: all, err: plan.ErrNoPinnedBinary},
-		"one intact file":              {pin: "0.3.0", local: next, reported: all, files: three{rebuilt, "", old}, want: old},
-		"no intact file":               {pin: "0.3.0", local: next, reported: all, files: three{rebuilt, rebuilt}, err: plan.ErrNoPinnedBinary},
-		"a minority":                   {pin: "0.3.0", local: next, reported: three{rebuilt, old, old}, files: three{rebuilt, old}, want: old},
-		"no majority":                  {pin: "0.3.0", local: next, files: three{rebuilt, old}, err: plan.ErrNoPinnedBinary},
-		"one voice":                    {pin: "0.3.0", local: next, reported: three{rebuilt}, files: three{rebuilt}, err: plan.ErrNoPinnedBinary},
-		"replaced files":               {pin: "0.3.0", local: old, applied: old, reported: three{rebuilt, rebuilt, rebuilt}, want: old},
-		"a failed upgrade":             {pin: "0.3.0", local: next, applied: old, reported: three{next, next, old}, files: three{2: old}, want: old},
-		"a development build":          {pin: "0.4.0", local: old, applied: dev, files: three{dev}, want: dev},
-		"and its release":              {pin: "0.4.0", local: next, applied: dev, files: three{dev}, want: next},
-		"stopped agents":               {pin: "0.3.0", local: next, files: all, want: old},
-		"a newer attribute":            {pin: "0.3.0", local: old, dnsToken: true, err: plan.ErrBinaryTooOld},
+		"a new provider":               {pin: "1.3.0", local: next, reported: all, files: all, want: old},
+		"another build of the version": {pin: "1.3.0", local: rebuilt, reported: all, files: all, want: old},
+		"an explicit build":            {pin: "1.3.0", local: rebuilt, explicit: true, reported: all, want: rebuilt},
+		"an explicit other version":    {pin: "1.3.0", local: next, explicit: true, reported: all, files: all, err: plan.ErrNoPinnedBinary},
+		"an upgrade":                   {pin: "1.4.0", local: next, reported: all, files: all, want: next},
+		"a version that no one has":    {pin: "1.3.1", local: next, reported: all, files: all, err: plan.ErrNoPinnedBinary},
+		"one intact file":              {pin: "1.3.0", local: next, reported: all, files: three{rebuilt, "", old}, want: old},
+		"no intact file":               {pin: "1.3.0", local: next, reported: all, files: three{rebuilt, rebuilt}, err: plan.ErrNoPinnedBinary},
+		"a minority":                   {pin: "1.3.0", local: next, reported: three{rebuilt, old, old}, files: three{rebuilt, old}, want: old},
+		"no majority":                  {pin: "1.3.0", local: next, files: three{rebuilt, old}, err: plan.ErrNoPinnedBinary},
+		"one voice":                    {pin: "1.3.0", local: next, reported: three{rebuilt}, files: three{rebuilt}, err: plan.ErrNoPinnedBinary},
+		"replaced files":               {pin: "1.3.0", local: old, applied: old, reported: three{rebuilt, rebuilt, rebuilt}, want: old},
+		"a failed upgrade":             {pin: "1.3.0", local: next, applied: old, reported: three{next, next, old}, files: three{2: old}, want: old},
+		"a development build":          {pin: "1.4.0", local: old, applied: dev, files: three{dev}, want: dev},
+		"and its release":              {pin: "1.4.0", local: next, applied: dev, files: three{dev}, want: next},
+		"stopped agents":               {pin: "1.3.0", local: next, files: all, want: old},
+		"an older release":             {pin: "1.2.0", local: tooOld, err: plan.ErrBinaryTooOld},
 	} {
 		t.Run(name, func(t *testing.T) {
 			dir := t.TempDir()
@@ -89,16 +95,13 @@ func TestPinnedBinary(t *testing.T) {
 				p.files[node] = tc.files[i]
 				b.Installed.Servers[node] = plan.Build{}
 				if content := []byte(tc.reported[i]); len(content) > 0 {
-					b.Installed.Servers[node] = plan.Build{Sum: sumOf(content), Version: build.VersionIn(content) + "-dev"}
+					b.Installed.Servers[node] = plan.Build{Sum: sumOf(content), Version: build.VersionIn(content)}
 				}
 			}
 			b.Installed.Applied = plan.Build{Sum: sumOf([]byte(tc.applied)), Version: build.VersionIn([]byte(tc.applied))}
 			want := spec.Cluster{BinaryVersion: tc.pin}
 			if tc.explicit {
 				want.Binary = b.Local
-			}
-			if tc.dnsToken {
-				want.Options.DNSTokenVersion = "1"
 			}
 			path, err := b.For(t.Context(), want)
 			got, _ := os.ReadFile(path)

@@ -96,7 +96,13 @@ func (p *Pool) Prepare(ctx context.Context) error {
 	if p.Servers.Nodes.Health().Leaders[observe.DefaultPartition] == "" {
 		return &problem.Cause{What: "the health of client nodes cannot be checked", Err: errNoLeader, Next: "Apply the cluster first."}
 	}
+	if p.Servers.Nodes[p.Servers.source].Status.Agent.Support().TooOld() {
+		return &problem.Cause{What: "the pool cannot follow its cluster", Err: plan.ErrBinaryTooOld, Next: "Upgrade the cluster first."}
+	}
 	p.seen = ObservePool(ctx, p.Platform, p.ID, p.Want)
+	if refused := plan.CheckEngines(p.Want.Location, p.seen.Nodes); refused != nil {
+		return refused
+	}
 	all, err := owners(ctx, p.Platform, p.ID, p.seen)
 	if err != nil {
 		return err

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -75,6 +76,9 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 		refused := found.Conflicts
 		if p := CheckBinary(ctx, p, id, want, binary); p != nil {
 			refused = append(refused, *p)
+		}
+		if MayUpgradeData(ctx, p, id, want, binary) {
+			all.Notices = append(all.Notices, plan.UnobservedLevel(want, build.VersionOf(binary), true, false).Warnings(want)...)
 		}
 		for _, p := range refused {
 			all.refuse(p)

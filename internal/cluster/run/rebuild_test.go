@@ -17,8 +17,7 @@ import (
 // TestRebuildRefusesAnOldBinary runs without a platform, because the binary must be refused before the platform is used.
 func TestRebuildRefusesAnOldBinary(t *testing.T) {
 	w := &Apply{Binary: filepath.Join(t.TempDir(), "holdfast")}
-	w.Want.Ports.DNS = 8600
-	if err := os.WriteFile(w.Binary, fmt.Appendf(nil, "holdfast-supports: level=1 revision=%d;", build.RevisionClients), 0o600); err != nil {
+	if err := os.WriteFile(w.Binary, fmt.Appendf(nil, "holdfast-supports: level=1 revision=%d;", build.Previous-1), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if err := w.Rebuild(t.Context(), "owner"); !errors.Is(err, plan.ErrBinaryTooOld) {

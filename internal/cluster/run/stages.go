@@ -62,6 +62,9 @@ func (w *Apply) provide(ctx context.Context) (err error) {
 	if err := w.awaitAllIdle(ctx); err != nil { // an agent may be working on certificates
 		return err
 	}
+	if err := w.checkEngines(ctx); err != nil {
+		return err
+	}
 	if w.Adopted {
 		if err := w.recheckAdoption(ctx); err != nil { // all agents respond now
 			return err
@@ -79,6 +82,9 @@ func (w *Apply) ready(ctx context.Context) error {
 	if err := w.waitReady(ctx); err != nil {
 		return err
 	}
+	if err := w.checkEngines(ctx); err != nil { // all engines report their versions now
+		return err
+	}
 	w.members.joining = nil
 	if err := w.clean(ctx); err != nil {
 		return err
@@ -88,6 +94,9 @@ func (w *Apply) ready(ctx context.Context) error {
 
 // specs sends every node its spec. The nodes on which that runs provisioning steps come last, when the others serve.
 func (w *Apply) specs(ctx context.Context) error {
+	for _, o := range w.Plan.Of(plan.KindUpgradeData) {
+		w.Step("%s", o)
+	}
 	r, err := w.newRollout(ctx, w.active())
 	if err != nil {
 		return err

@@ -52,25 +52,15 @@ func Unopened(ctx context.Context, p platform.Platform, id string, ownership *pl
 	return err == nil && setup.Pending
 }
 
-// keepClosed checks whether the ownership record guarantees that the cluster is closed to clients. It withdraws that
-// guarantee if an agent is too old to keep the cluster closed. It must run before the first spec is sent.
+// keepClosed checks whether the ownership record guarantees that the cluster is closed to clients. It must run before
+// the first spec is sent.
 func (w *Apply) keepClosed(ctx context.Context) error {
 	ownership, err := w.Platform.Ownership(ctx, w.ID)
 	if err != nil {
 		return err
 	}
-	if ownership = cmp.Or(ownership, w.Ownership); !ownership.Unopened() {
-		return nil
-	}
-	w.unopened = ownership
-	for _, name := range w.active() {
-		st, err := w.status(ctx, w.Platform.Node(name).Agent())
-		if err != nil {
-			return fmt.Errorf("node %s: %w", name, err)
-		}
-		if !st.Agent.SupportsSetup {
-			return w.recordOpening(ctx)
-		}
+	if ownership = cmp.Or(ownership, w.Ownership); ownership.Unopened() {
+		w.unopened = ownership
 	}
 	return nil
 }
@@ -100,17 +90,13 @@ func (w *Apply) Finished(ctx context.Context) error {
 
 // Protect records whether an existing cluster is protected from deletion. It runs before the rest of an apply, so that
 // the protection can be disabled even if later steps fail. It does nothing if another state has adopted the cluster.
-func (w *Apply) Protect(ctx context.Context, ownerID string, changed bool) error {
+func (w *Apply) Protect(ctx context.Context, ownerID string) error {
 	was, err := w.Platform.Ownership(ctx, w.ID)
 	if err != nil {
 		return err
 	}
 	switch {
-	case was == nil && ownerID != "" && w.Want.Location.Remote(): // another tool has removed the labels, or replaced all machines
-		was = &platform.Ownership{OwnerID: ownerID}
-	case was == nil && !changed: // keep a cluster of the first release readable by that release
-		return nil
-	case was == nil:
+	case was == nil: // another tool has removed the labels or replaced all machines, or 0.1.0 created the cluster
 		was = &platform.Ownership{OwnerID: ownerID}
 	case was.OwnerID != ownerID, was.Protected == w.Want.Protected && !was.Unfinished:
 		return nil

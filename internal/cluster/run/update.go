@@ -94,6 +94,7 @@ func ObserveUpdate(ctx context.Context, t Target, u plan.Update, seen plan.Obser
 	}
 	seen.Binary = build.Sum(t.Binary)
 	seen.BinaryVersion = build.VersionOf(t.Binary)
+	seen.BinaryTooOld = checkRelease(t.Binary)
 	if len(seen.Rejected) > 0 { // an old agent rejects the fields that the upgrade adds
 		agents := observe.Agents(ctx, t.Location, slices.Sorted(maps.Keys(seen.Rejected)))
 		maps.DeleteFunc(seen.Rejected, func(name string, _ error) bool { return plan.LearnsByUpgrade(agents[name], u.Want, seen.Binary) })

@@ -166,6 +166,10 @@ func (r *Pool) planUpdate(ctx context.Context, u plan.Update, strays []string, e
 	if ds.HasError() || (!changes && !follows) {
 		return
 	}
+	if refused := u.Recorded.CheckEngines(u.Want.Location); refused != nil {
+		ds.Append(diags.Error(*refused))
+		return
+	}
 	// The steps that follow from the cluster's plan are not listed, because its second plan may differ from the first.
 	shown := types.ListUnknown(types.StringType)
 	if changes {

@@ -98,7 +98,7 @@ func (r *Resource) unprotect(ctx context.Context, m *model.Cluster, mine ownersh
 	if err == nil {
 		expect(p, m.ID.ValueString())
 		w := run.Apply{Platform: p, ID: m.ID.ValueString()} // the zero Want is unprotected
-		err = w.Protect(limited, mine.OwnerID, true)
+		err = w.Protect(limited, mine.OwnerID)
 	}
 	if err != nil {
 		resp.Diagnostics.Append(diags.Warning(problem.From("The cluster has not recorded that it is unprotected", err, "This state has recorded it, so terraform destroy can destroy the cluster.")))

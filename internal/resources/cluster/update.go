@@ -80,7 +80,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		}
 	}
 	w.Restore = mine.Restore
-	err := w.Protect(limited, mine.OwnerID, !m.DeletionProtection.Equal(was.DeletionProtection))
+	err := w.Protect(limited, mine.OwnerID)
 	if err == nil {
 		err = w.Converge(limited)
 	}

@@ -22,3 +22,11 @@ func TestWorksWith(t *testing.T) {
 		}
 	}
 }
+
+func TestReleaseOf(t *testing.T) {
+	for version, want := range map[string]Release{development: Current, "0.6.2": 7, "0.5.0-dev": 6, "0.50.0": 0, "custom": 0, "": 0} {
+		if got := ReleaseOf(version); got != want {
+			t.Errorf("ReleaseOf(%q) = %d, want %d", version, got, want)
+		}
+	}
+}

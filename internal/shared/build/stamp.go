@@ -6,10 +6,8 @@ package build
 import (
 	"bytes"
 	"debug/buildinfo"
-	"maps"
 	"os"
 	"regexp"
-	"slices"
 	"strings"
 )
 
@@ -18,9 +16,6 @@ import (
 var stamp = "holdfast-version:" + development + ";"
 
 var stampRE = regexp.MustCompile(`holdfast-version:([0-9A-Za-z.+-]{1,64});`)
-
-// unstamped names the releases from before the stamp.
-var unstamped = map[Revision]string{RevisionFirst: "0.1.0", RevisionClients: "0.1.1", RevisionLineage: "0.2.0", RevisionObservers: "0.3.0"}
 
 // VersionOf returns the version of the binary at path without running it, or "" if it is not recognized.
 func VersionOf(path string) string {
@@ -35,8 +30,7 @@ func VersionOf(path string) string {
 func VersionIn(content []byte) string {
 	linked, found := stamped(content)
 	if !found {
-		support, _ := identify(content)
-		return unstamped[support.Revision]
+		return ""
 	}
 	info, err := buildinfo.Read(bytes.NewReader(content))
 	if err != nil {
@@ -62,8 +56,5 @@ func SameVersion(a, b string) bool {
 	return a != "" && strings.TrimSuffix(a, "-dev") == strings.TrimSuffix(b, "-dev")
 }
 
-// Releases reports whether a binary of the given version is the release of a development build. Without a stamp, the files of
-// both look the same.
-func Releases(version, developmentBuild string) bool {
-	return developmentBuild == version+"-dev" && !slices.Contains(slices.Collect(maps.Values(unstamped)), version)
-}
+// Releases reports whether a binary of the given version is the release of a development build.
+func Releases(version, developmentBuild string) bool { return developmentBuild == version+"-dev" }

@@ -21,7 +21,6 @@ func TestVersionOf(t *testing.T) {
 		"#!/bin/sh":                    "",
 		prefix + "1.2.3-rc.1;" + stamp: "1.2.3-rc.1",
 		stamp + prefix + "1.2.3;":      "1.2.3",
-		declaration[:len(declarationPrefix)] + " level=11 revision=4;": "0.3.0",
 	} {
 		if got := VersionIn([]byte(content)); got != want {
 			t.Errorf("%q has version %q, want %q", content, got, want)

@@ -4,9 +4,12 @@
 package build
 
 import (
+	"bufio"
 	"bytes"
+	"debug/buildinfo"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
@@ -15,40 +18,27 @@ import (
 // Support is what a holdfast binary can serve.
 type Support struct {
 	// Level is the newest format level that its engine reads.
-	Level uint64
-	// Revision identifies the supported features that do not depend on the format level.
-	Revision Revision
+	Level   uint64
+	Release Release
 }
 
-// A Revision counts the changes that an older binary mishandles at any level: new fields of the node spec, and new
-// protocols between agents or servers. It also counts the changes of an agent that a plan must predict. Add one with the
-// first such change after a release. An engine option names it in its tags; plan.CheckBinary requires it for the rest.
-type Revision int
-
-// The revisions.
-const (
-	RevisionFirst     Revision = 1 // 0.1.0
-	RevisionClients   Revision = 2 // 0.1.1: client nodes, backups, local SSDs
-	RevisionLineage   Revision = 3 // 0.2.0: lineages, quarantines, engine options, client nodes without the CA key
-	RevisionObservers Revision = 4 // 0.3.0: observer_keys
-	RevisionTokens    Revision = 5 // 0.4.0: dns_token, check_update_interval, log_file, log_json, StatsD
-	RevisionRates     Revision = 6 // 0.5.0: agents reload limits.request_limits; DogStatsD
-	RevisionMove      Revision = 7 // 0.6.0: consul_agent
-
-	currentRevision = RevisionMove
-)
+// TooOld reports whether the binary can neither run beside this one nor read what this one has written.
+func (s Support) TooOld() bool { return s.Release < Previous || s.Level < formatlevel.Floor }
 
 const declarationPrefix = "holdfast-supports:"
 
 // declaration is found in the file of every binary that links Own. That works for any architecture, and does not depend
-// on linker flags. It is a variable because the compiler may turn a short constant into instructions. Later versions may
-// add fields before the semicolon.
-var declaration = declarationPrefix + " level=" + levelDigits + " revision=" + revisionDigits + ";"
+// on linker flags. It is a variable because the compiler may turn a short constant into instructions. Other releases parse
+// it, so "revision" remains the name of the Release, and new fields go before the semicolon.
+var declaration = declarationPrefix + " level=" + levelDigits + " revision=" + releaseDigits + ";"
 
-// The two digits of the latest level and revision. They must be constants, so that the file contains the declaration.
+// longestDeclaration is how much of a declaration is parsed.
+const longestDeclaration = 128
+
+// The two digits of the latest level and release. They must be constants, so that the file contains the declaration.
 const (
-	levelDigits    = string(rune('0'+formatlevel.Latest/10)) + string(rune('0'+formatlevel.Latest%10))
-	revisionDigits = string(rune('0'+currentRevision/10)) + string(rune('0'+currentRevision%10))
+	levelDigits   = string(rune('0'+formatlevel.Latest/10)) + string(rune('0'+formatlevel.Latest%10))
+	releaseDigits = string(rune('0'+Current/10)) + string(rune('0'+Current%10))
 )
 
 // Own returns what this program supports.
@@ -57,65 +47,59 @@ func Own() Support {
 	return s
 }
 
-// Releases from before the declaration. All of them may report the same version, or none.
-var (
-	Release010 = Support{Level: formatlevel.V1, Revision: RevisionFirst}
-	Release011 = Support{Level: formatlevel.V5, Revision: RevisionClients}
-	Release020 = Support{Level: formatlevel.V7, Revision: RevisionLineage}
-)
-
-// undeclared identifies those releases, newest first, by functions that each of them added. Go keeps the names of all
-// functions even in a stripped binary. A development build is identified as the newest release whose functions it has.
-var undeclared = []struct {
-	support   Support
-	functions []string
-}{
-	{Release020, []string{"engine/kv.LevelOfRow", "hostagent/agent.(*Agent).SetExternalCertificates"}},
-	{Release011, []string{"engine/kv.OpOfRow", "hostagent/agent.ReplaceStore"}},
-	{Release010, []string{"engine/kv.(*StateMachine).Apply", "hostagent/agent.Run"}},
-}
-
 const module = "github.com/holdfastdb/terraform-provider-holdfast/"
 
 // ErrUnrecognized is returned by Inspect for any other file, such as a script or a compressed binary.
 var ErrUnrecognized = errors.New("it is not an uncompressed holdfast binary")
 
-// Inspect returns what the binary at path supports, without running it.
+// Inspect returns what the binary at path supports, without running it. A holdfast binary without a declaration has the zero
+// Support, which is too old.
 func Inspect(path string) (Support, error) {
-	content, err := os.ReadFile(path)
+	f, err := os.Open(path)
 	if err != nil {
 		return Support{}, err
 	}
-	if s, ok := identify(content); ok {
-		return s, nil
+	defer func() { _ = f.Close() }() // it was only read
+	s, found, err := scan(f)
+	if found || err != nil {
+		return s, err
+	}
+	info, err := buildinfo.Read(f)
+	if err == nil && (info.Path == module+"cmd/holdfast" || info.Path == module+"hostagent") {
+		return Support{}, nil
 	}
 	return Support{}, fmt.Errorf("%s: %w", path, ErrUnrecognized)
 }
 
-func identify(content []byte) (Support, bool) {
-	if s, ok := declared(content); ok {
-		return s, true
-	}
-	for _, release := range undeclared {
-		matches := true
-		for _, name := range release.functions {
-			matches = matches && bytes.Contains(content, []byte(module+name+"\x00"))
+// scanWindow is how much of a binary is in memory at a time. An agent inspects binaries, and has little memory.
+const scanWindow = 256 << 10
+
+// scan finds the declaration in a binary. Its windows overlap, so that one of them has the whole declaration.
+func scan(binary io.Reader) (s Support, found bool, err error) {
+	r := bufio.NewReaderSize(binary, scanWindow)
+	for {
+		window, err := r.Peek(scanWindow)
+		if s, found := declared(window); found {
+			return s, true, nil
 		}
-		if matches {
-			return release.support, true
+		if errors.Is(err, io.EOF) {
+			return Support{}, false, nil
 		}
+		if err != nil {
+			return Support{}, false, err
+		}
+		_, _ = r.Discard(scanWindow - longestDeclaration) // these bytes are buffered
 	}
-	return Support{}, false
 }
 
+// declared returns the first complete declaration in content.
 func declared(content []byte) (s Support, found bool) {
-	const longest = 64
 	for {
 		if _, content, found = bytes.Cut(content, []byte(declarationPrefix)); !found {
 			return Support{}, false
 		}
-		fields := string(content[:min(len(content), longest)])
-		if _, err := fmt.Sscanf(fields, " level=%d revision=%d", &s.Level, &s.Revision); err == nil {
+		fields, _, complete := bytes.Cut(content[:min(len(content), longestDeclaration-len(declarationPrefix))], []byte(";"))
+		if _, err := fmt.Sscanf(string(fields), " level=%d revision=%d", &s.Level, &s.Release); err == nil && complete {
 			return s, true
 		}
 	}

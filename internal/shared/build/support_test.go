@@ -7,30 +7,22 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 )
 
 func TestInspect(t *testing.T) {
-	functions := func(releases ...int) (table string) {
-		for _, i := range releases {
-			for _, name := range undeclared[i].functions {
-				table += module + name + "\x00"
-			}
-		}
-		return table
-	}
+	// A literal declaration would be found in this test's binary.
+	later := declaration[:len(declarationPrefix)] + " level=18 revision=19 more=1;"
 	for name, tc := range map[string]struct {
 		content string
 		want    Support
 		err     error
 	}{
-		"a later version": {content: functions(0, 1, 2) + declarationPrefix + "junk" + declarationPrefix + " level=12 revision=5 more=1;", want: Support{12, 5}},
-		"0.2.0":           {content: functions(0, 1, 2), want: Release020},
-		"0.1.1":           {content: functions(1, 2), want: Release011},
-		"0.1.0":           {content: functions(2), want: Release010},
-		"between two":     {content: functions(1, 2) + module + undeclared[0].functions[0] + "\x00", want: Release011},
-		"a script":        {content: "#!/bin/sh\nexec holdfast\n", err: ErrUnrecognized},
-		"truncated":       {content: declarationPrefix + " level=9 rev", err: ErrUnrecognized},
+		"a later release":    {content: declarationPrefix + "junk" + later, want: Support{18, 19}},
+		"across two windows": {content: strings.Repeat("x", scanWindow-len(later)+len("9 more=1;")) + later, want: Support{18, 19}},
+		"a script":           {content: "#!/bin/sh\nexec holdfast\n", err: ErrUnrecognized},
+		"truncated":          {content: declarationPrefix + " level=9 rev", err: ErrUnrecognized},
 	} {
 		path := filepath.Join(t.TempDir(), "holdfast")
 		if err := os.WriteFile(path, []byte(tc.content), 0o600); err != nil {
@@ -47,16 +39,15 @@ func TestLinkedProgramDeclaresItself(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	content, err := os.ReadFile(self)
-	if got, ok := declared(content); err != nil || !ok || got != Own() {
+	if got, err := Inspect(self); err != nil || got != Own() || got.Release != Current || got.TooOld() {
 		t.Errorf("got %+v, %v; want %+v", got, err, Own())
 	}
 }
 
-func FuzzIdentify(f *testing.F) {
+func FuzzDeclared(f *testing.F) {
 	f.Add([]byte(declaration))
 	f.Fuzz(func(t *testing.T, content []byte) {
-		if s, ok := identify(content); !ok && s != (Support{}) {
+		if s, ok := declared(content); !ok && s != (Support{}) {
 			t.Errorf("an unrecognized file supports %+v", s)
 		}
 	})

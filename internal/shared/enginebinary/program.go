@@ -26,6 +26,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // Name is the file name of the engine's binary.
@@ -166,6 +168,26 @@ func (p *Program) Trial() time.Time {
 		return time.Time{}
 	}
 	return ctime(fi)
+}
+
+// TooOld reports whether the engine's binary differs from the agent's, and is too old or not recognized.
+func (p *Program) TooOld() (bool, error) {
+	differs, err := p.Newer()
+	if err != nil || !differs {
+		return false, ignoreNotExist(err)
+	}
+	return tooOld(p.path)
+}
+
+// PreviousTooOld reports whether the binary that Rollback would restore is too old or not recognized.
+func (p *Program) PreviousTooOld() (bool, error) { return tooOld(p.path + previous) }
+
+func tooOld(path string) (bool, error) {
+	support, err := build.Inspect(path)
+	if err != nil && !errors.Is(err, build.ErrUnrecognized) {
+		return false, err
+	}
+	return support.TooOld(), nil
 }
 
 // Keep ends the trial and accepts the new binary.

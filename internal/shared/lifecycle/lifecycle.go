@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package lifecycle reads the tags "since" and "reload" of agentapi.Options. It decides which binaries support an
+// Package lifecycle reads the tags "since", "reload" and "hashed" of agentapi.Options. It decides which binaries support an
 // option, whether a change restarts the engine, and whether the option is part of the configuration's hash.
 package lifecycle
 
@@ -18,44 +18,36 @@ import (
 type Option struct {
 	// Key is the path of the option, such as limits.memory. It does not name the elements of lists.
 	Key string
-	// Since is the first revision that supports the option.
-	Since build.Revision
-	// Reload is the first revision whose agent applies a change without a restart, or 0 if there is none.
-	Reload build.Revision
+	// Since is the release that adds the option, or 0 if the previous release has it.
+	Since build.Release
+	// Reloadable is set if a change needs no restart.
+	Reloadable bool
+	// Hashed is set if the option is part of the configuration's hash. All releases must compute the same hash, so an option
+	// that once needed a restart stays in it.
+	Hashed bool
 
 	index  []int // for reflect.Value.FieldByIndex; nil inside a list
 	isList bool  // of blocks
 }
 
-// Reloadable reports whether this program applies a change without a restart.
-func (o Option) Reloadable() bool { return o.Reload != 0 }
-
-// RestartsOn reports whether an agent of the given revision restarts its engine for a change. An agent that does not
-// support the option, or whose revision is unknown, counts as the oldest one that supports it.
-func (o Option) RestartsOn(agent build.Revision) bool {
-	return !o.Reloadable() || max(agent, o.Since) < o.Reload
-}
-
-// Hashed reports whether the option is part of the configuration's hash. All revisions must compute the same hash, so an
-// option that once needed a restart stays in it.
-func (o Option) Hashed() bool { return o.RestartsOn(o.Since) }
-
 // A Table lists the options of the struct T. A block comes before its keys.
 type Table[T any] []Option
 
-// Of returns the table of T. A tag that is missing or malformed results in revision 0, which the tests of T must reject.
+// Of returns the table of T. A malformed tag counts as missing, so the tests of T must reject it.
 func Of[T any]() Table[T] { return keysOf(Option{}, reflect.TypeFor[T](), false) }
 
 // keysOf returns the options in a block of type t, at any depth.
 func keysOf(block Option, t reflect.Type, inList bool) []Option {
 	var all []Option
 	for field := range t.Fields() {
+		since, _ := strconv.Atoi(field.Tag.Get("since")) // see Of
 		o := Option{
-			Key:    strings.TrimPrefix(block.Key+"."+field.Tag.Get("tfsdk"), "."),
-			Since:  revision(field.Tag.Get("since")),
-			Reload: max(block.Reload, revision(field.Tag.Get("reload"))),
-			isList: field.Type.Kind() == reflect.Slice && field.Type.Elem().Kind() == reflect.Struct,
+			Key:        strings.TrimPrefix(block.Key+"."+field.Tag.Get("tfsdk"), "."),
+			Since:      max(block.Since, build.Release(since)),
+			Reloadable: block.Reloadable || field.Tag.Get("reload") == "true",
+			isList:     field.Type.Kind() == reflect.Slice && field.Type.Elem().Kind() == reflect.Struct,
 		}
+		o.Hashed = !o.Reloadable || field.Tag.Get("hashed") == "true" || block.Reloadable && block.Hashed
 		if !inList {
 			o.index = slices.Concat(block.index, field.Index)
 		}
@@ -68,11 +60,6 @@ func keysOf(block Option, t reflect.Type, inList bool) []Option {
 		}
 	}
 	return all
-}
-
-func revision(tag string) build.Revision {
-	n, _ := strconv.Atoi(tag) // see Of
-	return build.Revision(n)
 }
 
 // Find returns the innermost option that contains an attribute of a node spec. Unlike a key, an attribute also names the
@@ -99,7 +86,7 @@ func (t Table[T]) Find(attribute string) (innermost Option, found bool) {
 func (t Table[T]) OnlyHashed(options T) T {
 	fields := reflect.ValueOf(&options).Elem()
 	for _, o := range t {
-		if !o.Hashed() && o.index != nil {
+		if !o.Hashed && o.index != nil {
 			fields.FieldByIndex(o.index).SetZero()
 		}
 	}

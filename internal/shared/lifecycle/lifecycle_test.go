@@ -12,15 +12,16 @@ import (
 )
 
 type block struct {
-	Old int `tfsdk:"old" since:"3"`
-	New int `tfsdk:"new" since:"7"`
+	Old int `tfsdk:"old"`
+	New int `tfsdk:"new" since:"8" reload:"true"`
 }
 
 type options struct {
-	Never  int            `tfsdk:"never" since:"3"`
-	Always map[string]int `tfsdk:"always" since:"4" reload:"4"`
-	Later  block          `tfsdk:"later" since:"3" reload:"6"`
-	List   []block        `tfsdk:"list" since:"3"`
+	Never  int            `tfsdk:"never"`
+	Always map[string]int `tfsdk:"always" reload:"true"`
+	Later  block          `tfsdk:"later" reload:"true" hashed:"true"`
+	Mixed  block          `tfsdk:"mixed"`
+	List   []block        `tfsdk:"list" since:"8"`
 }
 
 func TestFind(t *testing.T) {
@@ -40,21 +41,20 @@ func TestFind(t *testing.T) {
 	}
 }
 
-func TestRestartsOn(t *testing.T) {
-	const revisions = build.Revision(9)
-	for key, firstWithout := range map[string]build.Revision{"never": revisions, "always": 0, "later.old": 6, "later.new": 0} {
-		option, _ := Of[options]().Find(key)
-		for agent := range revisions {
-			if got := option.RestartsOn(agent); got != (agent < firstWithout) {
-				t.Errorf("%s on revision %d: got %t", key, agent, got)
-			}
+func TestKeysInheritFromTheirBlock(t *testing.T) {
+	for key, want := range map[string]struct {
+		since      build.Release
+		reloadable bool
+	}{"never": {}, "always": {0, true}, "later.old": {0, true}, "mixed.old": {}, "mixed.new": {8, true}, "list.0.old": {8, false}} {
+		if got, _ := Of[options]().Find(key); got.Since != want.since || got.Reloadable != want.reloadable {
+			t.Errorf("%s: got %+v, want %+v", key, got, want)
 		}
 	}
 }
 
 func TestOnlyHashed(t *testing.T) {
-	all := options{Never: 1, Always: map[string]int{"a": 1}, Later: block{1, 1}, List: []block{{1, 1}}}
-	want := options{Never: 1, Later: block{Old: 1}, List: []block{{1, 1}}}
+	all := options{Never: 1, Always: map[string]int{"a": 1}, Later: block{1, 1}, Mixed: block{1, 1}, List: []block{{1, 1}}}
+	want := options{Never: 1, Later: block{1, 1}, Mixed: block{Old: 1}, List: []block{{1, 1}}}
 	if diff := cmp.Diff(want, Of[options]().OnlyHashed(all)); diff != "" {
 		t.Error(diff)
 	}

@@ -139,7 +139,7 @@ func (d *deployment) apply(what string, restore bool) (planned []string, err err
 			d.t.Errorf("%s: the cluster was rebuilt", what)
 		}
 	}
-	protectErr := (&run.Apply{Platform: p, ID: modeltest.ClusterID, Want: d.want}).Protect(ctx, testOwnerID, false)
+	protectErr := (&run.Apply{Platform: p, ID: modeltest.ClusterID, Want: d.want}).Protect(ctx, testOwnerID)
 	_, ensureErr := ensureAll(ctx, p, cl, nil)
 	return pending.Lines(), errors.Join(planErr, protectErr, ensureErr, p.Clean(ctx, cl, nil))
 }
@@ -429,7 +429,7 @@ func TestUnprotectWithoutLabels(t *testing.T) {
 	d := deploy(t, emulator.Config{}, false, []string{"a"})
 	d.relabel(replaceLabels, sortedKeys(d.labels())...)
 	p := d.unconfigured()
-	if err := (&run.Apply{Platform: p, ID: modeltest.ClusterID}).Protect(t.Context(), testOwnerID, true); err != nil {
+	if err := (&run.Apply{Platform: p, ID: modeltest.ClusterID}).Protect(t.Context(), testOwnerID); err != nil {
 		t.Fatal(err)
 	}
 	if ownership, err := p.Ownership(t.Context(), modeltest.ClusterID); err != nil || ownership == nil || ownership.Foreign(testOwnerID) || ownership.Protected {

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
-// A record from the first release has no owner. Setting one upgrades the record to version 2.
+// A record of 0.1.0 has no owner until one is set.
 func TestOwnership(t *testing.T) {
 	dir := t.TempDir()
 	l := &Local{dir: dir}
@@ -39,7 +39,7 @@ func TestOwnership(t *testing.T) {
 		t.Errorf("%v, (-want +got): %s", err, d)
 	}
 	b, err := os.ReadFile(l.recordPath())
-	if err != nil || !strings.Contains(string(b), `"version": 2`) {
+	if err != nil || !strings.Contains(string(b), `"version": 4`) {
 		t.Errorf("%v:\n%s", err, b)
 	}
 }

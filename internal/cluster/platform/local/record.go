@@ -25,11 +25,9 @@ import (
 )
 
 const (
-	recordFormat     = "holdfast-local-cluster"
-	recordVersion    = 1 // readable by the first release
-	ownershipVersion = 2 // adds the ownership record
-	clientVersion    = 3 // adds client nodes
-	poolVersion      = 4 // adds the pools of nodes
+	recordFormat = "holdfast-local-cluster"
+	// recordVersion is what is written. The versions 1 to 3, which releases up to 0.6.0 wrote, only lack fields.
+	recordVersion = 4
 )
 
 // Modes of a cluster's disks.
@@ -62,9 +60,8 @@ type record struct {
 	SideDisk diskRecord            `json:"side_disk"`
 	Nodes    map[string]nodeRecord `json:"nodes"`
 	// Destroying is set once a destroy has started. The cluster can then only be destroyed.
-	Destroying bool `json:"destroying,omitempty"`
-	// Ownership was added in version 2.
-	Ownership *platform.Ownership `json:"hold,omitempty"`
+	Destroying bool                `json:"destroying,omitempty"`
+	Ownership  *platform.Ownership `json:"hold,omitempty"`
 
 	// Stale is set if cluster.json or its copy differs from this record. The next apply rewrites both.
 	Stale bool `json:"-"`
@@ -83,9 +80,9 @@ type nodeRecord struct {
 	Address string `json:"address"`
 	// Made is set once all the node's disks were created. From then on they may hold data.
 	Made bool `json:"made,omitempty"`
-	// Client marks a node without disks. It was added in version 3.
+	// Client marks a node without disks.
 	Client bool `json:"client,omitempty"`
-	// Pool is the pool that created the node. It was added in version 4.
+	// Pool is the pool that created the node.
 	Pool string `json:"pool,omitempty"`
 }
 
@@ -132,8 +129,8 @@ func decodeRecord(b []byte) (*record, error) {
 	switch {
 	case head.Format != recordFormat:
 		return nil, fmt.Errorf("%w: format %q, want %q", errRecord, head.Format, recordFormat)
-	case head.Version < recordVersion || head.Version > poolVersion:
-		return nil, fmt.Errorf("%w: version %d, but this provider supports %d", errNewer, head.Version, poolVersion)
+	case head.Version < 1 || head.Version > recordVersion:
+		return nil, fmt.Errorf("%w: version %d, but this provider supports %d", errNewer, head.Version, recordVersion)
 	}
 	var r record
 	dec := json.NewDecoder(bytes.NewReader(b))
@@ -269,17 +266,7 @@ func (l *Local) search() (*record, error) {
 }
 
 func (l *Local) save(rec *record) error {
-	if rec.Ownership != nil {
-		rec.Version = ownershipVersion
-	}
-	if rec.servers() < len(rec.Nodes) {
-		rec.Version = clientVersion
-	}
-	for _, n := range rec.Nodes {
-		if n.Pool != "" {
-			rec.Version = poolVersion
-		}
-	}
+	rec.Version = recordVersion
 	err := atomicfile.WriteJSON(l.recordPath(), rec)
 	if err == nil {
 		err = os.MkdirAll(l.binDir(), 0o755)

@@ -55,7 +55,7 @@ const goldenRecord = `{
 
 func golden() *record {
 	return &record{
-		Format: recordFormat, Version: recordVersion, Name: "orders", ID: "6f2d1c9e-7a53-4c1e-9a55-0f5b3d1c2e4f", Mode: modeRoot, Network: 7,
+		Format: recordFormat, Version: 1, Name: "orders", ID: "6f2d1c9e-7a53-4c1e-9a55-0f5b3d1c2e4f", Mode: modeRoot, Network: 7,
 		Ports: agentapi.Ports{Server: 8300, HTTP: 8500}, Stores: []diskRecord{{10 << 30, "ext4"}}, SideDisk: diskRecord{25 << 30, "xfs"},
 		Nodes:      map[string]nodeRecord{"a": {Address: "127.0.7.1", Made: true}, "b": {Address: "127.0.7.2"}},
 		Destroying: true,

@@ -161,16 +161,15 @@ func TestDecodeRecordRefuses(t *testing.T) {
 	}
 }
 
-// A record with a local SSD gets a version that earlier releases reject.
 func TestRecordOfLocalSSD(t *testing.T) {
 	c := platform.Cluster{Name: "n", ID: "i", Stores: []platform.Disk{{FileSystem: "ext4"}}, SideDisk: platform.Disk{FileSystem: "ext4"}}
-	for local, version := range map[bool]int{false: recordVersion, true: localVersion} {
+	for _, local := range []bool{false, true} {
 		r := recordFor(c, platform.Node{Name: "a", Stores: []platform.Device{{LocalSSD: local}}}, nil)
 		b, err := r.encode()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got, err := decodeRecord(b); err != nil || got.Version != version || got.Stores[0].LocalSSD != local {
+		if got, err := decodeRecord(b); err != nil || got.Stores[0].LocalSSD != local {
 			t.Errorf("local SSD %t: %+v %v", local, got, err)
 		}
 	}
@@ -228,7 +227,7 @@ func TestMade(t *testing.T) {
 	}
 }
 
-// A client's machine has no disks, and its record gets a version that providers without client support reject.
+// A client's machine has no disks.
 func TestRecordOfClient(t *testing.T) {
 	c := platform.Cluster{Name: "orders", ID: "x", Stores: []platform.Disk{{SizeBytes: 1, FileSystem: "ext4"}}, SideDisk: platform.Disk{SizeBytes: 1, FileSystem: "ext4"}}
 	b, err := recordFor(c, platform.Node{Name: "d", Client: true}, nil).encode()
@@ -236,7 +235,7 @@ func TestRecordOfClient(t *testing.T) {
 		t.Fatal(err)
 	}
 	r, err := decodeRecord(b)
-	if err != nil || r.Version != clientVersion {
+	if err != nil || r.Version != recordVersion {
 		t.Fatalf("%s is %+v, %v", b, r, err)
 	}
 	if m := r.machine("10.0.0.4"); len(m.Stores) > 0 || m.SideDisk.Disk != nil {

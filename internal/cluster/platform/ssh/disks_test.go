@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
@@ -41,24 +40,6 @@ func TestWithoutDisk(t *testing.T) {
 		}
 		if got := strings.Join(answers{"a": tc.a, "b": tc.b, "c": tc.c}.withoutDisk(c), ""); got != tc.want {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)
-		}
-	}
-}
-
-// A record with the fields for cloud disks gets a version that earlier providers reject.
-func TestRecordOfCloudDisks(t *testing.T) {
-	c := platform.Cluster{Name: "orders", ID: "x", Stores: []platform.Disk{{}}}
-	for device, want := range map[platform.Device]int{
-		{Match: agentapi.DiskMatch{Serial: "s"}}:   recordVersion,
-		{Match: agentapi.DiskMatch{AzureLUN: "0"}}: cloudVersion,
-		{AllowEphemeral: true}:                     cloudVersion,
-	} {
-		b, err := recordFor(c, platform.Node{Name: "a", SideDisk: device}, nil).encode()
-		if err != nil {
-			t.Fatal(err)
-		}
-		if r, err := decodeRecord(b); err != nil || r.Version != want {
-			t.Errorf("%s: %v; want version %d", b, err, want)
 		}
 	}
 }

@@ -27,7 +27,7 @@ func TestOnlyItsPoolChangesNode(t *testing.T) {
 	ensure(t, w.p, of("web", "a"))
 	ensure(t, w.p, of("", "b"))
 	w.machines[1].put(t, stateDir+"/spec.json", strings.Replace(specOf(base, "b"), `"node":`, `"node_meta":{"holdfast-pool":"web@`+base.ID+`"},"node":`, 1))
-	if got := w.machines[0].record(t).Version; got != poolVersion {
+	if got := w.machines[0].record(t).Version; got != recordVersion {
 		t.Errorf("the record has version %d", got)
 	}
 	for i, node := range []string{"a", "b"} {

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"maps"
 	"reflect"
-	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -19,13 +18,9 @@ import (
 )
 
 const (
-	recordFormat     = "holdfast-node"
-	recordVersion    = 1 // readable by the first release
-	ownershipVersion = 2 // adds the ownership record
-	localVersion     = 3 // adds stores on local SSDs
-	clientVersion    = 4 // adds client nodes
-	cloudVersion     = 5 // adds disks that match by link, EBS volume ID or Azure LUN, or that may be ephemeral
-	poolVersion      = 6 // adds the pool
+	recordFormat = "holdfast-node"
+	// recordVersion is what is written. The versions 1 to 5, which releases up to 0.6.0 wrote, only lack fields.
+	recordVersion = 6
 )
 
 // record is a machine's node.json, which names its cluster and node. It is created before anything else is installed,
@@ -33,7 +28,7 @@ const (
 //
 //	{
 //	  "format": "holdfast-node",
-//	  "version": 2,
+//	  "version": 6,
 //	  "cluster": {"name": "demo", "id": "9b2c…"},
 //	  "node": "a",
 //	  "stores": [{"match": {…}, "filesystem": "ext4", "mount": "/srv/holdfast/data1", "min_size_bytes": …}],
@@ -48,9 +43,9 @@ type record struct {
 
 	Cluster agentapi.Cluster `json:"cluster"`
 	Node    string           `json:"node"`
-	// Client marks a node without disks. It was added in version 4.
+	// Client marks a node without disks.
 	Client bool `json:"client,omitempty"`
-	// Pool is that of a client node. It was added in version 6. A node that has moved to a pool may have it only in its spec.
+	// Pool is that of a client node. A node that has moved to a pool may have it only in its spec.
 	Pool string `json:"pool,omitempty"`
 	// Stores and SideDisk are the most recently requested disks.
 	Stores   []agentapi.Disk `json:"stores"`
@@ -60,38 +55,20 @@ type record struct {
 	// Destroying is set once a destroy has started, after which the cluster can only be destroyed. The record is then
 	// kept until all nodes are cleaned up, so that a partially destroyed cluster is not repaired with empty disks.
 	Destroying bool `json:"destroying,omitempty"`
-	// Ownership is the cluster's ownership record, replicated on all machines. It was added in version 2.
+	// Ownership is the cluster's ownership record, replicated on all machines.
 	Ownership *platform.Ownership `json:"hold,omitempty"`
 }
 
 func (r *record) equal(o *record) bool { return reflect.DeepEqual(r, o) }
 
-// encode serializes the record, after setting the version that its content requires.
+// encode serializes the record, after setting the current version.
 func (r *record) encode() ([]byte, error) {
-	if r.Ownership != nil {
-		r.Version = ownershipVersion
-	}
-	if slices.ContainsFunc(r.Stores, func(d agentapi.Disk) bool { return d.LocalSSD }) {
-		r.Version = localVersion
-	}
-	if r.Client {
-		r.Version = clientVersion
-	}
-	if slices.ContainsFunc(r.Stores, usesCloudFields) || usesCloudFields(r.SideDisk) {
-		r.Version = cloudVersion
-	}
-	if r.Pool != "" {
-		r.Version = poolVersion
-	}
+	r.Version = recordVersion
 	b, err := json.MarshalIndent(r, "", "  ")
 	if err != nil {
 		return nil, fmt.Errorf("encode node.json: %w", err)
 	}
 	return append(b, '\n'), nil
-}
-
-func usesCloudFields(d agentapi.Disk) bool {
-	return platform.Device{Match: d.Match, AllowEphemeral: d.AllowEphemeral}.UsesCloudFields()
 }
 
 // decodeRecord parses node.json and rejects unknown versions and fields.
@@ -106,8 +83,8 @@ func decodeRecord(b []byte) (*record, error) {
 	switch {
 	case head.Format != recordFormat:
 		return nil, fmt.Errorf("%w: format %q, want %q", errRecord, head.Format, recordFormat)
-	case head.Version < recordVersion || head.Version > poolVersion:
-		return nil, fmt.Errorf("%w: version %d, but this provider supports %d", errNewer, head.Version, poolVersion)
+	case head.Version < 1 || head.Version > recordVersion:
+		return nil, fmt.Errorf("%w: version %d, but this provider supports %d", errNewer, head.Version, recordVersion)
 	}
 	var r record
 	dec := json.NewDecoder(bytes.NewReader(b))

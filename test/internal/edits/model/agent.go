@@ -64,8 +64,7 @@ func (a agent) Status(context.Context) agentapi.Status {
 	a.w.mu.Lock()
 	defer a.w.mu.Unlock()
 	st := agentapi.Status{Node: a.node, Spec: a.spec, Engine: a.engineStatus()}
-	st.Agent = agentapi.Agent{Version: a.w.version(a.agent), SHA256: a.agent, AcceptsOptions: true,
-		Level: build.Own().Level, Revision: int(build.Own().Revision)}
+	st.Agent = agentapi.Agent{Version: a.w.version(a.agent), SHA256: a.agent, Level: build.Own().Level, Release: build.Current}
 	if len(a.pki.CAs) > 0 {
 		st.PKI = new(a.certificates())
 	}

@@ -145,7 +145,7 @@ func (w *World) binaryFile(number int) string {
 	copy(header.Ident[:], elf.ELFMAG+"\x02\x01\x01") // 64 bits, little-endian, version 1
 	var content bytes.Buffer
 	w.must(binary.Write(&content, binary.LittleEndian, header))
-	fmt.Fprintf(&content, "holdfast-supports: level=%d revision=%d;", build.Own().Level, build.Own().Revision)
+	fmt.Fprintf(&content, "holdfast-supports: level=%d revision=%d;", build.Own().Level, build.Current)
 	fmt.Fprintf(&content, "holdfast-version:%s;", edits.Version(number))
 	path := filepath.Join(w.dir, "holdfast")
 	w.must(os.WriteFile(path, content.Bytes(), 0o700)) // it must be executable

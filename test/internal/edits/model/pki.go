@@ -47,7 +47,6 @@ func (m *machine) issue() {
 func (m *machine) certificates() agentapi.PKI {
 	p := m.pki
 	p.Recipient = "age1" + m.id
-	p.SupportsRoles = true
 	if m.placed && p.CAKey {
 		p.CACopy = agentapi.CACopyCurrent
 	}
