@@ -20,7 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
 
-// TestRoles takes a server and a client node that has the CA key, as in earlier releases, through the upgrade, a CA
+// TestRoles takes a server and a client node that has the CA key, as 0.1.1 left it, through the upgrade, a CA
 // rotation and the move to an external CA. No engine restarts.
 func TestRoles(t *testing.T) {
 	s := newSecured(t, "a", "web")

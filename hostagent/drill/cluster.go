@@ -164,7 +164,7 @@ func askNode(ctx context.Context, socket string) (Node, error) {
 		return Node{}, fmt.Errorf("node %s: its engine is %s", name, st.Engine.State)
 	}
 	n := describe(st)
-	if token, err := agentapi.NewClient(socket).EngineToken(ctx); err == nil { // older agents have no token, and their engines have no ACLs
+	if token, err := agentapi.NewClient(socket).EngineToken(ctx); err == nil { // without it, the drill works unless ACLs deny its requests
 		n.secret = token.Token
 	}
 	return n, nil

@@ -20,7 +20,7 @@ var syslogSockets = []string{"/dev/log", "/var/run/syslog", "/var/run/log"}
 const consulFacility = "local0"
 
 // AddSyslog adds the sink of Consul's enable_syslog, whose messages name a program. It must follow AddOptions. An unknown facility
-// is replaced with the default, because earlier releases started with any.
+// is replaced with the default, with a warning.
 func (c *Config) AddSyslog(program, facility string) (warnings []string) {
 	number, known := facilities[strings.ToLower(cmp.Or(facility, consulFacility))]
 	if !known {

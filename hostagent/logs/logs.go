@@ -136,7 +136,7 @@ func (l *Logs) build(c *Config) routes {
 		}
 		s := add(f.Sink, newFileOutput(l.opts.FS, f), fileAttempts)
 		s.key, s.limit, s.stalled = f.path(), l.opts.MaxSync, l.stalled
-		if f.consul != nil { // log_file never stops a node: earlier releases ignored it, and it may be a pipe with a slow reader
+		if f.consul != nil { // log_file never stops a node, because it may be a pipe with a slow reader
 			s.optional = &api.Problem{
 				Kind: string(health.Other),
 				What: "log_file " + s.key + " cannot be written",
@@ -149,7 +149,7 @@ func (l *Logs) build(c *Config) routes {
 		added := add(s.Sink, newSyslogOutput(s), serverAttempts)
 		if s.program != "" {
 			added.optional = &api.Problem{
-				Kind: string(health.KeyIgnored), // advisory, because earlier releases ignored the key
+				Kind: string(health.KeyIgnored), // advisory, because the node serves without it
 				What: "syslog at " + s.Address + " cannot be reached",
 				Next: "Start the syslog daemon, or remove enable_syslog",
 			}

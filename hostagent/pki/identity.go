@@ -101,8 +101,7 @@ func IdentityOf(cert *x509.Certificate) (Identity, error) {
 	return ParseIdentity(cert.URIs[0].String())
 }
 
-// clientNodeUnit is the organizational unit of a client node's certificate. The restriction is not part of the URI, so
-// that engines of earlier releases accept the certificate during an upgrade.
+// clientNodeUnit is the organizational unit of a client node's certificate. Its URI has the same form as that of a server.
 const clientNodeUnit = "client-node"
 
 // IsClientNode reports whether a certificate of the cluster's own CA forbids its node to be a server.

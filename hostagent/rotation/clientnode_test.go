@@ -12,8 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-// The cluster has the server a and the client node web. In each case, the field old names the nodes whose agents run an
-// earlier release.
+// The cluster has the server a and the client node web.
 func TestClientNodes(t *testing.T) {
 	const server = "a cas=ca1 key cert=ca1\n"
 	for name, tc := range map[string]struct {

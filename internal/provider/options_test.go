@@ -118,7 +118,7 @@ func TestAccOptions(t *testing.T) {
 				return nil
 			},
 			PreConfig: func() { firstPID = s.status("b").Engine.PID },
-		}, { // This step fails with the agents of 0.4.0, for which the plan has restarts.
+		}, {
 			Config: strings.Replace(cfg("east", "example", "1", "1"), "enable_debug", rates+"\n  enable_debug", 1),
 			Check:  reloadedRates(true),
 		}, {

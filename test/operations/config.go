@@ -80,13 +80,10 @@ func (l Layout) Config(n Node, address string, retryJoin []string) map[string]an
 }
 
 // Ports returns the ports at which a node's firewall admits other machines: those that Consul documents for its agents
-// among themselves. A client node that has started on Holdfast 0.5.0 or earlier needs port 8300 instead.
-func (n Node) Ports(startedEarly bool) (tcp, udp []uint16) {
-	switch {
-	case n.Server:
+// among themselves.
+func (n Node) Ports() (tcp, udp []uint16) {
+	if n.Server {
 		return []uint16{8300, 8301, 8302}, []uint16{8301, 8302}
-	case startedEarly:
-		return []uint16{8300}, []uint16{8300}
 	}
 	return []uint16{8301}, []uint16{8301}
 }

@@ -8,19 +8,15 @@ type Remedy int
 
 // The remedies.
 const (
-	// RestartClients restarts the client nodes with a running server in their retry_join.
-	RestartClients Remedy = iota + 1
-	// ListAllServers restarts the step's node with all servers in its retry_join.
-	ListAllServers
-	// RejoinEmpty does the same, and moves the node's data aside before the start.
-	RejoinEmpty
+	// RejoinEmpty moves the data of the step's node aside, and restarts it with all servers in its retry_join.
+	RejoinEmpty Remedy = iota + 1
 	// ConfirmRestore repeats a refused restore with -other-cluster.
 	ConfirmRestore
 	// ForceLeave forces the step's server to leave.
 	ForceLeave
 )
 
-// A Difference is a case in which Consul or an earlier release may recover unaided, and Holdfast needs an operator.
+// A Difference is a case in which Consul or the previous release may recover unaided, and Holdfast needs an operator.
 type Difference struct {
 	// Row is the first column of its row in docs/reference/consul-differences.md.
 	Row    string
@@ -47,23 +43,7 @@ var differences = []Difference{
 		Remedy:  ConfirmRestore,
 		applies: func(_ Layout, step Step) bool { return step.Verb == Rebuild },
 	},
-	{
-		Row:     "All servers are rebuilt while client nodes of 0.5.0 or earlier run",
-		Remedy:  RestartClients,
-		applies: func(l Layout, step Step) bool { return step.Verb == Rebuild && l.sequence.earlyClients() },
-	},
-	{
-		Row:    "A client node of 0.5.0 or earlier starts while all servers in its `retry_join` are down",
-		Remedy: ListAllServers,
-		applies: func(l Layout, step Step) bool {
-			listed := l.listed(l.Node(step.Node))
-			return l.sequence.earlyClients() && len(listed) == 1 && listed[0].Name == step.Without
-		},
-	},
 }
-
-// earlyClients reports whether the client nodes stay on 0.5.0 or earlier.
-func (s Sequence) earlyClients() bool { return s.OldClients && s.EarlyRelease }
 
 // Remedies returns those of the documented differences that apply to a step.
 func (l Layout) Remedies(step Step) (remedies []Remedy) {

@@ -185,12 +185,10 @@ func (r *runner) poll(ctx context.Context, away []string, limit time.Duration) e
 // permanent ends a wait, because nothing restarts a node that has exited.
 func permanent(a *agent, exit error) error { return wait.Permanent(fmt.Errorf("%s: %w", a.Name, exit)) }
 
-// sampleStatus records whether the node at which an application has failed, or a server, calls the cluster healthy. It is
-// a documented difference that servers do not notice client nodes of 0.5.0 or earlier that are cut off.
+// sampleStatus records whether the node at which an application has failed, or a server, calls the cluster healthy.
 func (r *runner) sampleStatus(ctx context.Context, failed *failure, server *agent) {
 	asked := []*agent{failed.at}
-	hasEarlyClients := r.layout.sequence.EarlyRelease && slices.ContainsFunc(r.layout.Clients, func(n Node) bool { return r.agents[n.Name].Old })
-	if !failed.at.Server && !hasEarlyClients {
+	if !failed.at.Server {
 		asked = append(asked, server)
 	}
 	sample := Sample{At: time.Since(r.began)}

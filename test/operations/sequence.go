@@ -97,9 +97,6 @@ type Sequence struct {
 	// OldClients keeps Holdfast's client nodes on the latest release.
 	OldClients bool
 	Steps      []Step
-
-	// EarlyRelease means that the release is 0.5.0 or earlier. It depends on the binary, and is not part of the text.
-	EarlyRelease bool
 }
 
 func (s Sequence) String() string {

@@ -133,7 +133,6 @@ func TestDifferencesAreDocumented(t *testing.T) {
 	var met []Remedy
 	for _, fixed := range Fixed {
 		s := mustParse(t, fixed.Text)
-		s.EarlyRelease = true
 		layout := s.Start()
 		for _, step := range s.Steps {
 			met = append(met, layout.Remedies(step)...)

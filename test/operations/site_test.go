@@ -137,8 +137,7 @@ func (s *site) launch(n Node, listed []Node) error {
 		}
 		cert.Write(dir)
 	}
-	startedOnRelease := s.holdfast && (!s.subject || n.Old || n.Upgraded)
-	tcp, udp := n.Ports(startedOnRelease && s.layout.sequence.EarlyRelease)
+	tcp, udp := n.Ports()
 	a.closeFirewall = s.network.Admit(host, tcp, udp)
 	if former := s.agents[n.Name]; former != nil {
 		former.closeFirewall()

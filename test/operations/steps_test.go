@@ -350,20 +350,11 @@ func (r *runner) remedy(ctx context.Context, remedy Remedy, n Node) error {
 	if remedy == ForceLeave {
 		return r.operate(ctx, "force-leave", r.step.Node)
 	}
-	if remedy == RestartClients {
-		var errs []error
-		for _, client := range r.layout.Clients {
-			errs = append(errs, r.restart(ctx, client, syscall.SIGTERM))
-		}
-		return errors.Join(errs...)
-	}
 	if err := r.stop(n.Name, syscall.SIGTERM); err != nil {
 		return err
 	}
-	if remedy == RejoinEmpty {
-		if err := os.Rename(r.dataDir(n), fmt.Sprintf("%s-%d", r.dataDir(n), r.app.round)); err != nil {
-			return err
-		}
+	if err := os.Rename(r.dataDir(n), fmt.Sprintf("%s-%d", r.dataDir(n), r.app.round)); err != nil {
+		return err
 	}
 	return r.launch(n, r.layout.otherServers(n))
 }

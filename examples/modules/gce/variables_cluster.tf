@@ -41,7 +41,7 @@ variable "binary" {
 }
 
 variable "binary_version" {
-  description = "Pins the version that the nodes run, such as `0.5.0`, so that a new provider alone restarts nothing."
+  description = "Pins the version that the nodes run, such as `0.6.0`, so that a new provider alone restarts nothing."
   type        = string
   default     = null
 }

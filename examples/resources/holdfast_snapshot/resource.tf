@@ -1,7 +1,7 @@
 variable "holdfast" {
   description = "The holdfast binary that the cluster runs."
   type        = string
-  default     = "/opt/holdfast/0.5.0/holdfast"
+  default     = "/opt/holdfast/0.6.0/holdfast"
 }
 
 # Saved before each upgrade.

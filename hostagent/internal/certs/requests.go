@@ -37,7 +37,7 @@ func (m *Manager) MakeCA(ctx context.Context, ca agentapi.NewCA) (agentapi.PKI, 
 	})
 }
 
-// ExportPKIToServer serves the method of that name in agentapi.ServerExporter. server is empty in the requests of earlier releases.
+// ExportPKIToServer serves the method of that name in agentapi.ServerExporter. server is empty if the request names none.
 func (m *Manager) ExportPKIToServer(server string, to []string) (agentapi.PKIBundle, error) {
 	const what = "the CA was not exported"
 	if why, next := exportRefusal(m.host.Spec(), server, len(to)); why != "" {

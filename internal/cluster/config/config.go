@@ -115,7 +115,7 @@ type (
 	Ports struct {
 		Server int64  `tfsdk:"server"`
 		HTTP   int64  `tfsdk:"http"`
-		HTTPS  *int64 `tfsdk:"https"` // nil in states written by earlier versions
+		HTTPS  *int64 `tfsdk:"https"` // nil in states that lack the attribute
 		DNS    *int64 `tfsdk:"dns"`
 	}
 	// Store is a store that every node has.

@@ -103,7 +103,7 @@ func (n Node) health(role health.Role) health.Node {
 }
 
 // hostFinding converts an agent's problem. A problem that has no kind and does not hinder the engine, such as a slow side
-// disk, becomes advice. So do the problems that released agents repeat from the engine's report.
+// disk, becomes advice. So do the problems that agents repeat from the engine's report.
 func hostFinding(p agentapi.Problem, running bool) health.Finding {
 	f := health.Finding{Kind: health.KindOf(p.Kind), Severity: health.Warning, Summary: p.What, Detail: p.Why, Remedy: p.Next}
 	f.Transient = p.Passing || running && !p.Beside

@@ -69,8 +69,8 @@ func (n *Network) leavesNoWayInto(d spec.Cluster) bool {
 	return n.SSHVia == machines.ViaExternal && d.Cloud.SSHVia == "" && !d.Cloud.External
 }
 
-// complete returns the machines of the pool d, with the settings that it leaves to the cluster. n may be nil. Earlier releases
-// required a zone and a network for each node, so a pool that they accepted inherits nothing.
+// complete returns the machines of the pool d, with the settings that it leaves to the cluster. n may be nil. A pool that names a
+// zone and a network for each node, as all in the states of 0.5.0 do, inherits nothing.
 func (n *Network) complete(d spec.Cluster) (completed *machines.Cluster, inheritsNetwork bool) {
 	if n == nil || d.Cloud == nil {
 		return d.Cloud, false

@@ -51,7 +51,7 @@ func (o Operation) precaution(want spec.Cluster) string {
 	case o.Kind == KindUpgradeData:
 		return fmt.Sprintf("No release before %v can read the data afterwards, and keep_level does not prevent that. Save a snapshot first.", build.Previous)
 	case o.Kind == KindRaiseLevel:
-		return "Earlier versions cannot read new formats. To be able to roll back, set rollout = { keep_level = true }. " +
+		return "The previous release cannot read new formats. To be able to roll back, set rollout = { keep_level = true }. " +
 			"To keep the installed version, set binary_version to it."
 	case o.Kind == KindReplaceStore:
 		return "Replace a disk that has corrupted files, because it will do so again."

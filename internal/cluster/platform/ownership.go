@@ -6,7 +6,7 @@ package platform
 import "strings"
 
 // Ownership records which Terraform state manages a cluster. It is stored on the platform, so that all states see the same
-// record. A cluster from the first release has no record until one is set, and until then only its own state knows
+// record. A cluster that 0.1.0 created has no record until one is set, and until then only its own state knows
 // whether it is protected.
 type Ownership struct {
 	// OwnerID identifies the state that created or last adopted the cluster. It is a random value that the state stores
@@ -18,13 +18,13 @@ type Ownership struct {
 	// creation.
 	Unfinished bool `json:"unfinished,omitempty"`
 	// Revision increases with every change. Records can differ if a machine was unreachable during a write, and the
-	// highest revision wins. A new cluster starts at 0, or at 1 up to release 0.2.0.
+	// highest revision wins. A new cluster starts at 0. Releases up to 0.2.0 stored 1 for it.
 	Revision int `json:"revision"`
 }
 
 // Unopened reports whether h is the first record of a new cluster. An apply raises the revision in all records before
 // any server accepts clients, so a single record at revision 0 proves that no apply has opened the cluster. An operator
-// or release 0.2.0 opens it without raising the revision, so callers must also query the servers. h may be nil.
+// can open it without raising the revision, as 0.2.0 did, so callers must also query the servers. h may be nil.
 func (h *Ownership) Unopened() bool {
 	return h != nil && h.Unfinished && h.OwnerID != "" && h.Revision == 0
 }

@@ -11,8 +11,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// PoolKey is the key of the node metadata that names a node's pool. Unlike a field of the spec, metadata is accepted by
-// released agents. A cluster's own metadata may have the same key, so a pool's value ends with the cluster's generated ID.
+// PoolKey is the key of the node metadata that names a node's pool. A cluster's own metadata may have the same key, so
+// a pool's value ends with the cluster's generated ID.
 const PoolKey = "holdfast-pool"
 
 // MarkPool returns a copy of a node's metadata that names its pool.

@@ -74,7 +74,7 @@ func TestCertify(t *testing.T) {
 		return w
 	}
 	delete(d.Nodes, "c")
-	certify() // b gets the key, as a client node did in earlier releases
+	certify() // b gets the key, as a client node did in 0.1.1
 	d.Nodes["b"], d.Nodes["c"] = spec.Node{Client: true}, spec.Node{Client: true}
 	w := certify()
 	if len(w.Notices) != 1 || !strings.Contains(w.Notices[0].Why, "CA key from b.") {

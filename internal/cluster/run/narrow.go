@@ -33,7 +33,7 @@ func (p *Pool) narrow(ctx context.Context) {
 
 // checkAccount reports a pool without a service account if the firewall rules would shut out its machines. The rules decide, not
 // the cluster's setting, because they stay wide while an older pool lacks the account. A pool that names its network gets only a
-// warning, because earlier releases accepted it, and another rule may admit it.
+// warning, because another rule may admit it.
 func (p *Pool) checkAccount(ctx context.Context) error {
 	shared, ok := p.Platform.(platform.Narrower)
 	if !ok || p.Want.Cloud == nil || p.Want.Cloud.ServiceAccount != "" || p.Want.Cloud.UnmanagedFirewall {

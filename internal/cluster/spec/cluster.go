@@ -65,7 +65,7 @@ type Cluster struct {
 	Protected bool
 	// BinaryVersion, if not empty, is the version that the nodes must run.
 	BinaryVersion string
-	// KeepLevel prevents writing formats that the previous version cannot read.
+	// KeepLevel prevents writing formats that the previous release cannot read.
 	KeepLevel bool
 	// RestoreFrom, if not empty, is the backup from which a new cluster is restored.
 	RestoreFrom string

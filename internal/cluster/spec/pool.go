@@ -24,7 +24,6 @@ type Pool struct {
 	// SetsFirewall is set if the configuration says whether the firewall rules are managed.
 	SetsFirewall bool
 	// InheritsNetwork is set if the machines are on Compute Engine, and the configuration leaves their network to the cluster.
-	// No release before 0.6.0 accepted that.
 	InheritsNetwork bool
 }
 

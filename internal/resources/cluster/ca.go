@@ -23,7 +23,7 @@ import (
 )
 
 // caCopiedKey is set in the private state once an agent has reported a copy of the CA on a data disk. The state has to
-// record this, because agents of earlier releases keep no copy, and no agent can be queried after all machines are lost.
+// record this, because releases before 0.2.0 stored no copy, and no agent can be queried after all machines are lost.
 const caCopiedKey = "ca_copied"
 
 // noteCACopy sets caCopiedKey if an agent reports a copy.

@@ -108,7 +108,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		c.Obstacles = append(c.Obstacles, *mine.RefreshError)
 	}
 	switch {
-	case !recorded: // an earlier release wrote the state, and -refresh=false skipped the refresh
+	case !recorded: // a release before 0.2.0 wrote the state, and -refresh=false skipped the refresh
 		rec = r.reobserve(ctx, c, rec)
 	case !refreshed:
 		if p := r.cloudMoved(ctx, c, rec); p != nil {

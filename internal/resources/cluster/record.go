@@ -153,7 +153,7 @@ type private interface {
 }
 
 // loadOwnership reads the ownership record from the private state. ok is false if the record is missing, as in states written
-// by the first release.
+// by 0.1.0.
 func loadOwnership(ctx context.Context, from private, ds *diag.Diagnostics) (h ownership, ok bool) {
 	return load[ownership](ctx, from, ownershipKey, ds)
 }

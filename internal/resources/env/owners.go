@@ -117,7 +117,7 @@ func (e *Env) EnterIntent(ctx context.Context, req resource.ModifyPlanRequest, r
 	in.Changes = !resp.Plan.Raw.Equal(req.State.Raw)
 	switch conflict := e.Adopted.plans.Enter(string(owner), in); conflict.Reason {
 	case ownership.None:
-	case ownership.Doubtful, ownership.SharedIdle: // the first is usually a new cluster, and earlier releases accepted the second
+	case ownership.Doubtful, ownership.SharedIdle: // the first is usually a new cluster, and the second changes nothing
 		resp.Diagnostics.Append(diags.Warning(conflict.Problem()))
 	default:
 		resp.Diagnostics.Append(diags.Error(conflict.Problem()))

@@ -100,7 +100,7 @@ func (p *Platform) keySource(i model.Instance) hostkeys.Machine {
 // pinHostKeys pins the keys with which the machines were reached. A failure is an error, because a missing pin is not drift
 // and no later plan would show it.
 //
-// The exception is a refusal to pin published keys, which is only reported. It concerns machines of earlier releases, whose
+// The exception is a refusal to pin published keys, which is only reported. It concerns machines from before 0.3.0, whose
 // metadata the operator never had to change; creating a machine needs the same permissions.
 func (p *Platform) pinHostKeys(ctx context.Context, instances []model.Instance) error {
 	var mu sync.Mutex // guards failures

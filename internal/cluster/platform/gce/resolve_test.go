@@ -38,7 +38,7 @@ func TestResolvedSpellings(t *testing.T) {
 	}
 	c.settled(spelled(family, i.Account), one)
 
-	// An earlier release recorded the configured spelling.
+	// Releases up to 0.2.0 recorded the configured spelling.
 	i.Metadata[model.MetaImage] = "https://www.googleapis.com/compute/v1/" + family
 	if err := c.google().ChangeInstance(t.Context(), model.Action{Do: model.SetMetadata, Name: i.Name, Instance: i}); err != nil {
 		t.Fatal(err)

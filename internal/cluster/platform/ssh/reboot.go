@@ -150,7 +150,7 @@ func (n *node) skipReboot(ctx context.Context, triggers platform.Triggers) error
 	return n.writeRebootRecord(ctx, platform.Rebooted(triggers))
 }
 
-// writeRebootRecord uses a separate file, because earlier releases refuse unknown fields in node.json.
+// writeRebootRecord uses a separate file, because the readers of node.json refuse unknown fields.
 func (n *node) writeRebootRecord(ctx context.Context, r platform.RebootRecord) error {
 	_, err := n.host.Run(ctx, sshhost.Command{What: "writing " + stateDir + "/rebooted", Script: sshhost.WithFsync(rebootedScript), Root: true, Idempotent: true,
 		Timeout: inspectTimeout, Env: map[string]string{"DIR": stateDir, "RECORD": r.String()}})

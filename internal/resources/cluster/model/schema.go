@@ -129,7 +129,7 @@ func Schema(ctx context.Context) schema.Schema {
 			},
 			"binary_version": schema.StringAttribute{
 				Optional: true,
-				MarkdownDescription: "[Pins the version](../guides/upgrades.md#pin-the-version) that the nodes run, such as `0.5.0`, so that a new provider " +
+				MarkdownDescription: "[Pins the version](../guides/upgrades.md#pin-the-version) that the nodes run, such as `0.6.0`, so that a new provider " +
 					"alone restarts nothing. New machines get a verified copy of the servers' binary. To upgrade, set it to the provider's version. " +
 					"By default, the cluster follows the provider.",
 			},
@@ -154,8 +154,8 @@ func Schema(ctx context.Context) schema.Schema {
 				Optional:            true,
 				MarkdownDescription: "How a new version is rolled out.",
 				Attributes: map[string]schema.Attribute{
-					"keep_level": boolAttribute(false, "Keep writing only formats that the previous version can read, so that you can roll back. Otherwise an apply enables new "+
-						"formats once all engines support them."),
+					"keep_level": boolAttribute(false, "Keep writing only formats that the previous release can read, so that you can roll back. Otherwise an apply enables new "+
+						"formats once all engines support them. Data in older formats is always upgraded."),
 				},
 			},
 			"timeouts": timeouts.Attributes(ctx, timeouts.Opts{

@@ -29,7 +29,7 @@ func addressIn(row *computepb.Address) model.Address {
 }
 
 // ListAddresses returns all reserved internal addresses, regardless of their owner. allowed is false if the credentials
-// may not list them. The cluster then runs without reservations, as in earlier versions.
+// may not list them. The cluster then runs without reservations.
 func (c *Client) ListAddresses(ctx context.Context) (out []model.Address, allowed bool, err error) {
 	if c.unreserved.Load() {
 		return nil, false, nil

@@ -219,7 +219,7 @@ func instanceOf(i *computepb.Instance) model.Instance {
 	out.LastStart = i.GetLastStartTimestamp()
 	out.Recreated = platform.Trigger(out.Origin.Recreated)
 	out.ResourceTags = model.ParseTags(out.Origin.ResourceTags)
-	// Earlier releases recorded the image as it was spelled in the configuration.
+	// Releases up to 0.2.0 recorded the image as it was spelled in the configuration.
 	out.Image = machines.Image(cmp.Or(out.Metadata[model.MetaImage], out.Origin.Image), model.ProjectOf(i.GetSelfLink()))
 	if out.Metadata[model.MetaImage] != "" {
 		out.Metadata[model.MetaImage] = out.Image

@@ -18,7 +18,7 @@ import (
 // one key per line. A principal that can write it can also grant root on the machine. The ID keeps the pin from applying to a
 // machine that was created with a copy of the metadata, such as a replacement.
 //
-// The planner treats the entry as unmanaged metadata, as earlier releases do, so a missing pin is not drift.
+// The planner treats the entry as unmanaged metadata, so a missing pin is not drift.
 const MetaHostKeys = "holdfast-host-keys"
 
 // Pin returns the value of MetaHostKeys that pins keys to the instance.
