@@ -17,7 +17,7 @@ func TestOmittedValuesFollowTheNode(t *testing.T) {
 	if got := a.withDefaults(given); got.WALFailover.Mode != agentapi.SideDiskMode || got.Backup.RetainAge != "168h" {
 		t.Errorf("a new node gets %+v and %+v", got.WALFailover, got.Backup)
 	}
-	a.mu.spec = given.WithDefaults() // as a stored spec can be
+	a.mu.spec = given.WithDefaults() // as 0.5.0 stored it
 	if changes := agentapi.Diff(a.mu.spec, a.withDefaults(given)); len(changes) > 0 {
 		t.Errorf("an upgraded node gets %v", changes)
 	}

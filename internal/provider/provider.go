@@ -36,6 +36,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/kvdata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/kvprefix"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/pool"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/snapshot"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/stores"
 )
@@ -153,7 +154,7 @@ func (p *holdfast) Loaded(ctx context.Context, typeName string, state tftypes.Va
 }
 
 func (p *holdfast) Resources(context.Context) []func() resource.Resource {
-	return []func() resource.Resource{cluster.New, cluster.NewPool, image.New, kv.New, kvprefix.New, snapshot.New, acl.NewPolicy, acl.NewRole, acl.NewToken, acl.NewAuthMethod, acl.NewBindingRule, clientcert.New}
+	return []func() resource.Resource{cluster.New, pool.New, image.New, kv.New, kvprefix.New, snapshot.New, acl.NewPolicy, acl.NewRole, acl.NewToken, acl.NewAuthMethod, acl.NewBindingRule, clientcert.New}
 }
 
 func (p *holdfast) EphemeralResources(context.Context) []func() ephemeral.EphemeralResource {

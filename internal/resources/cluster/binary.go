@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -29,8 +30,8 @@ type existing struct {
 }
 
 // existingOf returns what a state has recorded about the cluster's binary.
-func existingOf(ctx context.Context, was *model.Cluster, state private, ds *diag.Diagnostics) existing {
-	rec, _ := load[record](ctx, state, recordKey, ds)
+func existingOf(ctx context.Context, was *model.Cluster, state private.State, ds *diag.Diagnostics) existing {
+	rec, _ := private.Load[record](ctx, state, private.BaselineKey, ds)
 	old, _ := was.Desired(ctx, ds)
 	return existing{Installed: installedOf(rec.Baseline, old), location: old.Location}
 }
@@ -44,13 +45,13 @@ func installedOf(b plan.Baseline, d spec.Cluster) plan.Installed {
 }
 
 // recordApplied records the binary of a successful apply.
-func recordApplied(ctx context.Context, w *run.Apply, state private, ds *diag.Diagnostics) {
+func recordApplied(ctx context.Context, w *run.Apply, state private.State, ds *diag.Diagnostics) {
 	if ds.HasError() {
 		return
 	}
-	rec, _ := load[record](ctx, state, recordKey, ds)
+	rec, _ := private.Load[record](ctx, state, private.BaselineKey, ds)
 	rec.Applied = run.BuildOf(w.Binary)
-	store(ctx, state, recordKey, rec, ds)
+	private.Store(ctx, state, private.BaselineKey, rec, ds)
 }
 
 // binary returns the path of the binary that the nodes of want shall run. The error wraps env.ErrUnknown if the decision

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 )
 
 // caCopiedKey is set in the private state once an agent has reported a copy of the CA on a data disk. The state has to
@@ -27,10 +28,10 @@ import (
 const caCopiedKey = "ca_copied"
 
 // noteCACopy sets caCopiedKey if an agent reports a copy.
-func noteCACopy(ctx context.Context, nodes observe.Nodes, in private, ds *diag.Diagnostics) {
+func noteCACopy(ctx context.Context, nodes observe.Nodes, in private.State, ds *diag.Diagnostics) {
 	for _, n := range nodes {
 		if n.Status.PKI != nil && n.Status.PKI.CACopy == agentapi.CACopyCurrent {
-			store(ctx, in, caCopiedKey, true, ds)
+			private.Store(ctx, in, caCopiedKey, true, ds)
 			return
 		}
 	}
@@ -38,8 +39,8 @@ func noteCACopy(ctx context.Context, nodes observe.Nodes, in private, ds *diag.D
 
 // warnOfNewCA warns if the CA was stored only on boot disks and all of those are lost. The parameter machines is nil if the
 // machines could not be observed.
-func warnOfNewCA(ctx context.Context, want spec.Cluster, known map[string]bool, machines map[string]platform.Machine, in private, ds *diag.Diagnostics) {
-	if copied, _ := load[bool](ctx, in, caCopiedKey, ds); want.HasOwnCA() && !copied && bootDisksLost(want, known, machines) {
+func warnOfNewCA(ctx context.Context, want spec.Cluster, known map[string]bool, machines map[string]platform.Machine, in private.State, ds *diag.Diagnostics) {
+	if copied, _ := private.Load[bool](ctx, in, caCopiedKey, ds); want.HasOwnCA() && !copied && bootDisksLost(want, known, machines) {
 		ds.Append(diags.Warning(plan.NewCA("all servers are new, and their agents never reported a copy of the CA on a data disk")))
 	}
 }
@@ -86,10 +87,10 @@ func observeCA(ctx context.Context, m *model.Cluster, p platform.Platform, d spe
 
 // planCA sets ca_certificate for an apply that changes the cluster. It is unknown only if the apply may change it, and
 // depends on the state and the configuration alone, so that Terraform's second plan agrees with the first.
-func planCA(ctx context.Context, m, was *model.Cluster, old spec.Cluster, in private, ds *diag.Diagnostics) {
+func planCA(ctx context.Context, m, was *model.Cluster, old spec.Cluster, in private.State, ds *diag.Diagnostics) {
 	external, _ := m.TLS.Attributes()["ca_certificates"].(types.String)
 	rotation, _ := m.TLS.Attributes()["ca_rotation"].(types.String)
-	copied, _ := load[bool](ctx, in, caCopiedKey, ds)
+	copied, _ := private.Load[bool](ctx, in, caCopiedKey, ds)
 	switch {
 	case m.TLS.IsUnknown():
 		m.CACertificate = types.StringUnknown()

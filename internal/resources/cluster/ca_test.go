@@ -50,7 +50,7 @@ func TestPlanCA(t *testing.T) {
 		var ds diag.Diagnostics
 		m, was, old := model.Cluster{TLS: tc.tls}, model.Cluster{CACertificate: tc.was}, spec.Cluster{CARotation: "1"}
 		if !tc.down {
-			was.ReadyNodes = listOf(t.Context(), []string{"a"}, &ds)
+			was.ReadyNodes = model.ListOf(t.Context(), []string{"a"}, &ds)
 		}
 		if !tc.plain {
 			old.TLS = &agentapi.TLS{}

@@ -15,14 +15,16 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 )
 
 // The maps "effective" and "endpoints" are planned node by node. If a whole map were unknown, Terraform could replace
 // every resource that depends on one of its elements.
 
 // planComputed sets the computed attributes to their values after a successful apply. moved are the nodes that get another address.
-func planComputed(ctx context.Context, m, was *model.Cluster, want spec.Cluster, now map[string]effectiveNode, specs map[string]*agentapi.Spec, moved []string) diag.Diagnostics {
+func planComputed(ctx context.Context, m, was *model.Cluster, want spec.Cluster, now map[string]effective.Node, specs map[string]*agentapi.Spec, moved []string) diag.Diagnostics {
 	var ds, d diag.Diagnostics
 	m.ReadyNodes, d = types.ListValueFrom(ctx, types.StringType, want.Names())
 	ds.Append(d...)
@@ -31,17 +33,17 @@ func planComputed(ctx context.Context, m, was *model.Cluster, want spec.Cluster,
 	m.Endpoints = plannedEndpoints(was, want.Names(), func(name string) bool { return !slices.Contains(moved, name) })
 	planInstances(m, was)
 
-	grows := slices.ContainsFunc(want.Names(), func(name string) bool { return !now[name].created(want.Nodes[name].Client) })
-	known := map[string]effectiveNode{}
+	grows := slices.ContainsFunc(want.Names(), func(name string) bool { return !now[name].Created(want.Nodes[name].Client) })
+	known := map[string]effective.Node{}
 	for _, name := range want.Names() {
 		n, client := now[name], want.Nodes[name].Client
 		// Only the spec has the directories that a log fails over to. No spec exists while a machine is missing.
 		sidesUnknown := specs[name] == nil && !client && (n.WALFailover.Mode != want.FailoverMode || grows && len(n.SpecDifferences) > 0)
-		if n.created(client) && !sidesUnknown {
-			known[name] = planned(want, name, n, specs[name])
+		if n.Created(client) && !sidesUnknown {
+			known[name] = effective.Planned(want, name, n, specs[name])
 		}
 	}
-	m.Effective = plannedEffective(ctx, want.Names(), known, &ds)
+	m.Effective = effective.PlannedValue(ctx, want.Names(), known, &ds)
 	return ds
 }
 
@@ -57,24 +59,6 @@ func plannedEndpoints(was *model.Cluster, names []string, stays func(name string
 	return types.MapValueMust(types.StringType, after)
 }
 
-// plannedEffective returns the planned "effective" map, with one element per name. Elements that known lacks are
-// unknown.
-func plannedEffective(ctx context.Context, names []string, known map[string]effectiveNode, ds *diag.Diagnostics) types.Map {
-	attributes := model.EffectiveType.ElemType.(types.ObjectType).AttrTypes //nolint:forcetypeassert // the elements of a nested map are objects
-	all := map[string]attr.Value{}
-	for _, name := range names {
-		all[name] = types.ObjectUnknown(attributes)
-		if n, ok := known[name]; ok {
-			v, d := types.ObjectValueFrom(ctx, attributes, n)
-			ds.Append(d...)
-			all[name] = v
-		}
-	}
-	v, d := types.MapValue(model.EffectiveType.ElemType, all)
-	ds.Append(d...)
-	return v
-}
-
 // unrepairableKey holds, in the private state, the nodes that the last refresh found not ready for reasons that an
 // apply cannot change.
 const unrepairableKey = "unrepairable"
@@ -82,7 +66,7 @@ const unrepairableKey = "unrepairable"
 // keepUnrepairable leaves ready_nodes as it is if it is the plan's only change, and an apply cannot make any of the
 // missing nodes ready. The refresh has warned about them.
 func keepUnrepairable(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	unrepairable, _ := load[[]string](ctx, req.Private, unrepairableKey, &resp.Diagnostics)
+	unrepairable, _ := private.Load[[]string](ctx, req.Private, unrepairableKey, &resp.Diagnostics)
 	if len(unrepairable) == 0 {
 		return
 	}

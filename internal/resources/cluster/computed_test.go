@@ -16,6 +16,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
@@ -39,18 +40,18 @@ func TestHideUncertain(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			was := modelOf(t, config, nil)
 			m := modelOf(t, config, tc.unknown)
-			nodes := map[string]effectiveNode{}
+			nodes := map[string]effective.Node{}
 			for _, name := range []string{"a", "b"} {
-				n := effectiveNode{Agent: agentRunning, AgentVersion: types.StringValue("1"), WALFailover: effectiveMode{Sides: []string{}},
-					Stores: []effectiveStore{onDisk("/data", "/dev/sdb", 1)}}
-				n = planned(configured(t, config), name, n, nil)
+				n := effective.Node{Agent: effective.AgentRunning, AgentVersion: types.StringValue("1"), WALFailover: effective.Mode{Sides: []string{}},
+					Stores: []effective.Store{onDisk("/data", "/dev/sdb", 1)}}
+				n = effective.Planned(configured(t, config), name, n, nil)
 				if name == tc.drifted {
 					n.SpecDifferences = []string{"log.level: debug → info"}
 				}
 				nodes[name] = n
 			}
 			var ds diag.Diagnostics
-			was.Effective, ds = effectiveValue(t.Context(), nodes)
+			was.Effective, ds = effective.Value(t.Context(), nodes)
 			was.Endpoints = types.MapValueMust(types.StringType, map[string]attr.Value{"a": types.StringValue("url a"), "b": types.StringValue("url b")})
 
 			old := configured(t, config)

@@ -13,8 +13,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/defaults"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -32,7 +34,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	}
 	w.Omitted = hidden
 	defer recordApplied(ctx, w, resp.Private, &resp.Diagnostics)
-	defer r.saveHostKeys(ctx, w.Want.Location, resp.Private, &resp.Diagnostics)
+	defer r.env.SaveHostKeys(ctx, w.Want.Location, resp.Private, &resp.Diagnostics)
 	fallback := createTimeout
 	if w.Want.Location.Remote() {
 		fallback = createSSHTimeout
@@ -98,10 +100,10 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 
 	// From here on, resources may exist that only the state records, so save it first.
 	m.ID, m.Location = types.StringValue(w.ID), m.ServerLocation(ctx, types.StringNull(), &resp.Diagnostics)
-	resp.Diagnostics.Append(observation{effective: map[string]effectiveNode{}, ready: []string{}}.set(ctx, &m)...)
+	resp.Diagnostics.Append(observation{effective: map[string]effective.Node{}, ready: []string{}}.set(ctx, &m)...)
 	m.Endpoints, m.CACertificate = types.MapValueMust(types.StringType, nil), types.StringNull()
 	if m.PlannedOperations.IsUnknown() {
-		m.PlannedOperations = listOf(ctx, w.Plan.ForPolicies(), &resp.Diagnostics)
+		m.PlannedOperations = model.ListOf(ctx, w.Plan.ForPolicies(), &resp.Diagnostics)
 	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 	setIdentity(ctx, resp.Identity, w.Want.Location, &resp.Diagnostics)
@@ -114,14 +116,14 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		w.Plan = w.Plan.Where(func(o plan.Operation) bool { return o.Kind != plan.KindCreate })
 	}
 	err := w.Converge(limited)
-	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), finalObserveTimeout)
+	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), env.FinalObserveTimeout)
 	defer cancelAfter()
 	if _, unlike := errors.AsType[run.MismatchError](err); unlike {
 		resp.State.RemoveResource(ctx) // otherwise the next apply would change the existing cluster to match this configuration
 		fail(problem.From("The cluster cannot be created here", err, ""))
 		return
 	}
-	warn(w.Notices, &resp.Diagnostics)
+	diags.Warn(w.Notices, &resp.Diagnostics)
 	var failure *problem.Error
 	if err != nil {
 		p, inState := creationError(after, w, err)
@@ -139,7 +141,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	}
 	v := r.afterApply(after, w, nil, resp.Private, &resp.Diagnostics)
 	observeCA(after, &m, w.Platform, w.Want, v.seen.Nodes)
-	for _, p := range plan.OneDevice(w.Want, knownOf(v.effective), v.specs) {
+	for _, p := range plan.OneDevice(w.Want, effective.Known(v.effective), v.specs) {
 		resp.Diagnostics.Append(diags.Warning(p))
 	}
 	if failure != nil {

@@ -20,7 +20,7 @@ import (
 func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	defer r.env.ForgetClusters()
 	resumed := takeResumption(ctx, resp)
-	r.pinHostKeys(ctx, req.Private, &resp.Diagnostics)
+	r.env.PinHostKeys(ctx, req.Private, &resp.Diagnostics)
 	var m model.Cluster
 	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
 	r.env.Unplanned.Remove(m.ID.ValueString())

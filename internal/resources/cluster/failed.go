@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -107,7 +108,7 @@ func planResumption(ctx context.Context, found run.Findings, resp *resource.Modi
 	if len(found.Refused) > 0 {
 		decision.Refused = &problem.Error{What: found.Refused[0].What, Why: found.Refused[0].Problem().Why, Next: found.Refused[0].Next}
 	}
-	store(ctx, resp.Private, resumptionKey, decision, &resp.Diagnostics)
+	private.Store(ctx, resp.Private, resumptionKey, decision, &resp.Diagnostics)
 	resp.Diagnostics.Append(diags.Warning(problem.Error{What: "The machines of the failed creation are kept",
 		Why: "an apply continues with the existing machines and disks, even if this plan calls that a replacement",
 		Next: "To start again with new machines, run terraform destroy first. If the apply stops before it has begun to create this resource, " +
@@ -117,7 +118,7 @@ func planResumption(ctx context.Context, found run.Findings, resp *resource.Modi
 // takeResumption returns the plan's decision, or the zero value. It removes it from the private state, which Terraform saves after
 // an error and would pass to a later destroy.
 func takeResumption(ctx context.Context, resp *resource.DeleteResponse) resumption {
-	decision, ok := load[resumption](ctx, resp.Private, resumptionKey, &resp.Diagnostics)
+	decision, ok := private.Load[resumption](ctx, resp.Private, resumptionKey, &resp.Diagnostics)
 	if ok {
 		resp.Diagnostics.Append(resp.Private.SetKey(ctx, resumptionKey, nil)...)
 	}

@@ -13,13 +13,13 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -35,7 +35,7 @@ func (r *Resource) reexamine(ctx context.Context, id string, old, want spec.Clus
 		slices.ContainsFunc(old.Servers(), func(name string) bool { return refreshed.Nodes[name].Responds }) {
 		return
 	}
-	p, err := r.open(want)
+	p, err := r.env.OpenCluster(want)
 	if err != nil {
 		return
 	}
@@ -76,7 +76,7 @@ func (r *Resource) checkFormerMachines(ctx context.Context, c change) *problem.E
 	if !slices.ContainsFunc(plan.Relocated(c.Old, c.Want), func(name string) bool { return c.Recorded.Nodes[name].Responds }) {
 		return nil
 	}
-	return run.CheckFormerMachines(ctx, c.Old, c.Want, r.open)
+	return run.CheckFormerMachines(ctx, c.Old, c.Want, r.env.OpenCluster)
 }
 
 // withCurrentMachines returns the location old, in which the nodes that remain have their machines from want.
@@ -88,31 +88,6 @@ func withCurrentMachines(old, want spec.Location) spec.Location {
 		}
 	}
 	return old
-}
-
-// importDisks returns the cluster with default settings if it exists only on the disks of machines without a record.
-// Otherwise it returns nil.
-func importDisks(ctx context.Context, p platform.Platform, where spec.Location, name, id string, machines map[string]platform.Machine) *importedCluster {
-	foreign, ok := p.(platform.Foreign)
-	if !ok || slices.ContainsFunc(slices.Collect(maps.Values(machines)), func(m platform.Machine) bool { return len(m.Stores) > 0 }) {
-		return nil
-	}
-	if found, err := foreign.Recognize(ctx); err != nil || len(found) == 0 {
-		return nil
-	}
-	c := config.New()
-	c.Name, c.SSH, c.Nodes = name, &config.SSH{}, map[string]config.Node{}
-	for node, m := range where.Machines {
-		c.Nodes[node] = config.Node{Voter: true, Address: new(m.Cluster())}
-	}
-	d, err := c.Spec()
-	if err != nil {
-		return nil
-	}
-	f := &importedCluster{id: id, Cluster: d, log: c.RaftLogStore, unconfigured: true}
-	f.nodes = f.objects()
-	f.setLocation(where)
-	return f
 }
 
 // planUnconfigured plans the first apply after importDisks. The disks do not record the configuration, so nothing but the name
@@ -133,9 +108,9 @@ func planUnconfigured(ctx context.Context, m, was *model.Cluster, resp *resource
 	m.ReadyNodes, m.Pending, m.PlannedOperations = types.ListUnknown(types.StringType), types.ListUnknown(types.StringType), types.ListUnknown(types.StringType)
 	if want, known := m.Desired(ctx, ds); known {
 		ops := plan.Reinstalls(want)
-		m.Location, m.PlannedOperations = m.ServerLocation(ctx, was.Location, ds), listOf(ctx, ops.ForPolicies(), ds)
-		warn(ops.Warnings(want), ds)
-		store(ctx, resp.Private, approvedKey, ops, ds)
+		m.Location, m.PlannedOperations = m.ServerLocation(ctx, was.Location, ds), model.ListOf(ctx, ops.ForPolicies(), ds)
+		diags.Warn(ops.Warnings(want), ds)
+		private.Store(ctx, resp.Private, private.ApprovedKey, ops, ds)
 	}
 	ds.Append(resp.Plan.Set(ctx, m)...)
 }

@@ -19,8 +19,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -47,7 +49,7 @@ func (l *totalLoss) complete() bool {
 // findLoss returns nil unless the cluster once had data and no data is found now. The parameters found and exists are the
 // cluster ID and the flag that Adopt returned.
 func findLoss(ctx context.Context, p platform.Platform, m *model.Cluster, d spec.Cluster, found string, exists bool, ds *diag.Diagnostics) *totalLoss {
-	id, last := m.ID.ValueString(), effectiveOf(ctx, m, ds)
+	id, last := m.ID.ValueString(), effective.Of(ctx, m, ds)
 	hadData := slices.ContainsFunc(d.Names(), func(name string) bool { return len(last[name].Stores) > 0 })
 	// An unprotected cluster is recreated empty if its destruction was started, or if it is local and its directory was deleted.
 	disposable := !d.Protected && !exists && (found == id || !d.Location.Remote())
@@ -87,7 +89,7 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, c chang
 		location := m.Location
 		keepComputed(m, was)
 		m.Location = location
-		m.ReadyNodes = listOf(ctx, old.Names(), ds)
+		m.ReadyNodes = model.ListOf(ctx, old.Names(), ds)
 		ds.Append(resp.Plan.Set(ctx, m)...)
 		return
 	}
@@ -96,7 +98,7 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, c chang
 	m.Endpoints, m.Effective = types.MapUnknown(types.StringType), types.MapUnknown(model.EffectiveType.ElemType)
 	m.CACertificate = types.StringUnknown()
 	m.ReadyNodes, m.Pending, m.PlannedOperations = types.ListUnknown(types.StringType), types.ListUnknown(types.StringType), types.ListUnknown(types.StringType)
-	report(plan.Findings{Errors: plan.Certain(plan.Refusals(old, want, nil), c.Unknown)}, ds)
+	diags.Report(plan.Findings{Errors: plan.Certain(plan.Refusals(old, want, nil), c.Unknown)}, ds)
 	if len(c.Unknown) == 0 && !ds.HasError() {
 		if restoring := want; model.WithRestoreIdentity(ctx, config, &restoring, ds) {
 			if p := run.CheckSnapshot(restoring); p != nil && tolerance(old, want) == plan.TolerateAll {
@@ -107,16 +109,16 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, c chang
 		}
 		r.checkPin(ctx, want, existingOf(ctx, was, resp.Private, ds), tolerance(old, want), ds)
 		if placed, ok := r.withZones(ctx, m.ID.ValueString(), want); ok {
-			m.PlannedOperations = listOf(ctx, plan.ForNew(placed).ForPolicies(), ds)
+			m.PlannedOperations = model.ListOf(ctx, plan.ForNew(placed).ForPolicies(), ds)
 		}
-		warn(loss.notices(want), ds)
+		diags.Warn(loss.notices(want), ds)
 	}
 	ds.Append(resp.Plan.Set(ctx, m)...)
 }
 
 // withZones returns d with the zones in which its nodes would be created. ok is false if one cannot be determined.
 func (r *Resource) withZones(ctx context.Context, id string, d spec.Cluster) (placed spec.Cluster, ok bool) {
-	if p, err := r.open(d); err == nil && len(d.Unplaced()) > 0 {
+	if p, err := r.env.OpenCluster(d); err == nil && len(d.Unplaced()) > 0 {
 		if zones, err := platform.PlacesOf(ctx, p, d.Platform(id, "", nil)); err == nil {
 			d = d.WithZones(zones)
 		}
@@ -206,12 +208,12 @@ func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model.Cluster, 
 	defer cancel()
 	w.Plan = plan.ForNew(w.Want)
 	err := w.Rebuild(limited, mine.OwnerID)
-	warn(w.Notices, ds)
+	diags.Warn(w.Notices, ds)
 	if err != nil {
 		ds.Append(diags.Error(problem.From("The cluster could not be restored", err, "The next apply resumes the restore.")))
 		return
 	}
-	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), finalObserveTimeout)
+	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), env.FinalObserveTimeout)
 	defer cancelAfter()
 	v := r.afterApply(after, w, nil, resp.Private, ds)
 	observeCA(after, m, w.Platform, w.Want, v.seen.Nodes)
@@ -219,7 +221,7 @@ func (r *Resource) rebuild(ctx context.Context, w *run.Apply, m *model.Cluster, 
 	m.Endpoints = types.MapValueMust(types.StringType, nil)
 	ds.Append(v.set(ctx, m)...)
 	if m.PlannedOperations.IsUnknown() {
-		m.PlannedOperations = listOf(ctx, w.Plan.ForPolicies(), ds)
+		m.PlannedOperations = model.ListOf(ctx, w.Plan.ForPolicies(), ds)
 	}
 	ownership{OwnerID: mine.OwnerID}.save(ctx, resp.Private, ds)
 	ds.Append(resp.State.Set(ctx, m)...)

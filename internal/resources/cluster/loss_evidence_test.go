@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
@@ -50,7 +51,7 @@ func (blankMachines) Loss(context.Context, string) (*platform.Loss, error) {
 func (p blankMachines) CheckAttached(context.Context, platform.Cluster) error { return p.attached }
 
 func TestLateDisksKeepTheCluster(t *testing.T) {
-	effective, ds := effectiveValue(t.Context(), map[string]effectiveNode{"a": {Stores: make([]effectiveStore, 1)}})
+	effective, ds := effective.Value(t.Context(), map[string]effective.Node{"a": {Stores: make([]effective.Store, 1)}})
 	if ds.HasError() {
 		t.Fatal(ds)
 	}

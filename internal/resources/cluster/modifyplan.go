@@ -16,10 +16,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/spelling"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/omitted"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/defaults"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -28,14 +31,14 @@ import (
 // each node so that Terraform shows how the observed state differs.
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	resp.Diagnostics.Append(omitted.Warnings(req.Plan.Raw, req.State.Raw)...)
-	r.pinHostKeys(ctx, req.Private, &resp.Diagnostics)
+	r.env.PinHostKeys(ctx, req.Private, &resp.Diagnostics)
 	if req.State.Raw.IsNull() { // a new cluster: all computed attributes are unknown
 		left := planOmitted(ctx, &req, resp, defaults.Current{})
 		r.planNew(ctx, req, resp)
 		model.HideOmitted(ctx, &resp.Plan, left, &resp.Diagnostics)
 		return
 	}
-	keepSpellings(ctx, &req, resp)
+	spelling.Keep(ctx, &req, resp)
 	var was model.Cluster
 	resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
 	if resp.Diagnostics.HasError() {
@@ -64,7 +67,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		return
 	}
 	m.ID = was.ID
-	rec, recorded := load[record](ctx, req.Private, recordKey, &resp.Diagnostics)
+	rec, recorded := private.Load[record](ctx, req.Private, private.BaselineKey, &resp.Diagnostics)
 	refreshed := r.env.Refreshed(m.ID.ValueString())
 	// During an apply, Terraform prints the warnings of its second plan after the work is done. A plan with
 	// -refresh=false cannot be told from that one.
@@ -80,7 +83,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	c := newChange(m.ID.ValueString(), old, want, effectiveOf(ctx, &was, &resp.Diagnostics))
+	c := newChange(m.ID.ValueString(), old, want, effective.Of(ctx, &was, &resp.Diagnostics))
 	c.Unknown, c.Omitted = unknown, left
 	resp.Diagnostics.Append(was.ReadyNodes.ElementsAs(ctx, &c.Ready, false)...)
 	if !c.MachinesUnknown() {
@@ -146,7 +149,7 @@ func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Clust
 
 	seen := run.ObserveUpdate(ctx, t, c.Update, plan.Observation{})
 	result := plan.Compute(c.Update, seen)
-	if report(result.Findings, ds); ds.HasError() {
+	if diags.Report(result.Findings, ds); ds.HasError() {
 		return
 	}
 	warnOfNewCA(ctx, c.Want, c.Created, seen.Machines, req.Private, ds)
@@ -162,28 +165,28 @@ func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Clust
 	keepUnrepairable(ctx, req, resp)
 	changes := !resp.Plan.Raw.Equal(req.State.Raw)
 	if changes {
-		if report(result.OnApply, ds); ds.HasError() {
+		if diags.Report(result.OnApply, ds); ds.HasError() {
 			return
 		}
 		m.Effective = withOutcomes(ctx, m, c.Want, result.Operations, ds)
 		planCA(ctx, m, was, c.Old, req.Private, ds)
-		m.PlannedOperations = listOf(ctx, result.Operations.ForPolicies(), ds)
+		m.PlannedOperations = model.ListOf(ctx, result.Operations.ForPolicies(), ds)
 		hideUncertain(ctx, m, was, c.Update, ds)
 		if result.Unplaced {
 			m.PlannedOperations = types.ListUnknown(types.StringType)
 		}
 		ds.Append(resp.Plan.Set(ctx, m)...)
-		store(ctx, resp.Private, approvedKey, result.Operations, ds)
+		private.Store(ctx, resp.Private, private.ApprovedKey, result.Operations, ds)
 		r.notifyPools(c.Update, result.Operations, seen)
 	}
 	switch {
 	case c.Replanning, seen.Platform == nil: // no warning is shown, or the project does not respond
 	case c.Unknown.Any("gce", "nodes", "backup"): // the other notices would be about placeholders
-		warn(r.standingNotices(ctx, c.Old, c.ID, c.Created), ds)
+		diags.Warn(r.standingNotices(ctx, c.Old, c.ID, c.Created), ds)
 	case changes && !r.env.ReadOnly: // these concern the credentials and the network of an apply
-		warn(r.cloudNotices(ctx, c.Want, c.ID, c.Created), ds)
+		diags.Warn(r.cloudNotices(ctx, c.Want, c.ID, c.Created), ds)
 	default:
-		warn(r.standingNotices(ctx, c.Want, c.ID, c.Created), ds)
+		diags.Warn(r.standingNotices(ctx, c.Want, c.ID, c.Created), ds)
 	}
 }
 
@@ -194,7 +197,7 @@ func (r *Resource) target(id string, d spec.Cluster) (t run.Target) {
 		expect(p, id)
 		t.Location = p
 	}
-	switch p, err := r.open(d); {
+	switch p, err := r.env.OpenCluster(d); {
 	case err == nil:
 		expect(p, id)
 		t.Platform = p
@@ -212,7 +215,7 @@ func (r *Resource) cloudNotices(ctx context.Context, want spec.Cluster, id strin
 	if want.Cloud == nil {
 		return nil
 	}
-	p, err := r.open(want)
+	p, err := r.env.OpenCluster(want)
 	at, ok := p.(*gce.Platform)
 	if err != nil || !ok {
 		return nil
@@ -230,7 +233,7 @@ func (r *Resource) cloudNotices(ctx context.Context, want spec.Cluster, id strin
 
 // standingNotices returns the part of cloudNotices that also applies to a plan without changes.
 func (r *Resource) standingNotices(ctx context.Context, want spec.Cluster, id string, made map[string]bool) []problem.Error {
-	p, err := r.open(want)
+	p, err := r.env.OpenCluster(want)
 	if at, ok := p.(*gce.Platform); err == nil && ok {
 		return at.StandingNotices(ctx, want.Platform(id, "", made))
 	}

@@ -7,37 +7,35 @@ import (
 	"context"
 	"slices"
 
-	"github.com/hashicorp/terraform-plugin-framework/diag"
-	"github.com/hashicorp/terraform-plugin-framework/types"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // change is an update, together with the previous value of the "effective" attribute.
 type change struct {
 	plan.Update
-	now map[string]effectiveNode
+	now map[string]effective.Node
 }
 
-func newChange(id string, old, want spec.Cluster, now map[string]effectiveNode) change {
-	return change{plan.Update{ID: id, Old: old, Want: want.After(old), Known: knownOf(now), Created: createdNodes(want, now), Tolerate: tolerance(old, want)}, now}
+func newChange(id string, old, want spec.Cluster, now map[string]effective.Node) change {
+	return change{plan.Update{ID: id, Old: old, Want: want.After(old), Known: effective.Known(now), Created: effective.Created(want, now), Tolerate: tolerance(old, want)}, now}
 }
 
 // cloud returns the steps that the platform would perform for configuration d, which is c.Old or c.Want.
 func (r *Resource) cloud(ctx context.Context, c change, d spec.Cluster) (seen plan.Observation) {
-	if p, err := r.open(d); err == nil { // the plan or the apply reports an error
-		run.ObservePlatform(ctx, p, d.Platform(c.ID, "", createdNodes(d, c.now)), &seen)
+	if p, err := r.env.OpenCluster(d); err == nil { // the plan or the apply reports an error
+		run.ObservePlatform(ctx, p, d.Platform(c.ID, "", effective.Created(d, c.now)), &seen)
 	}
 	return seen
 }
 
 // reobserve returns the record that a refresh would write now.
 func (r *Resource) reobserve(ctx context.Context, c change, last record) record {
-	p, err := r.open(c.Old)
+	p, err := r.env.OpenCluster(c.Old)
 	if err != nil { // the apply reports it, unless the new configuration fixes it
 		return record{Baseline: last.Next(c.ID, c.Old, plan.Observation{PlatformUnknown: true})}
 	}
@@ -100,7 +98,7 @@ func (r *Resource) stale(ctx context.Context, c change, last record, approved pl
 // checkJoining refuses a pool's node before a failed apply could record it, after which reverting the edit would delete it.
 func (r *Resource) checkJoining(ctx context.Context, c change) *problem.Error {
 	var owners plan.Owners
-	p, err := r.open(c.Want)
+	p, err := r.env.OpenCluster(c.Want)
 	if err == nil {
 		owners, err = run.OwnersOf(ctx, p, c.ID, c.Joining())
 	}
@@ -111,8 +109,8 @@ func (r *Resource) checkJoining(ctx context.Context, c change) *problem.Error {
 }
 
 // withUpgrades returns a copy of nodes whose pending upgrades are replaced by those in ops.
-func withUpgrades(nodes map[string]effectiveNode, ops plan.Operations) map[string]effectiveNode {
-	all := map[string]effectiveNode{}
+func withUpgrades(nodes map[string]effective.Node, ops plan.Operations) map[string]effective.Node {
+	all := map[string]effective.Node{}
 	for name, n := range nodes {
 		n.Pending = slices.DeleteFunc(slices.Clone(n.Pending), plan.IsUpgrade)
 		for _, o := range ops.Of(plan.KindUpgrade) {
@@ -123,10 +121,4 @@ func withUpgrades(nodes map[string]effectiveNode, ops plan.Operations) map[strin
 		all[name] = n
 	}
 	return all
-}
-
-func listOf(ctx context.Context, lines []string, ds *diag.Diagnostics) types.List {
-	l, d := types.ListValueFrom(ctx, types.StringType, nonNil(lines))
-	ds.Append(d...)
-	return l
 }

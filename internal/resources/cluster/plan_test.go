@@ -8,19 +8,24 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 )
 
 // asWanted returns the state of d's nodes after a successful apply.
-func asWanted(d spec.Cluster) map[string]effectiveNode {
-	all := map[string]effectiveNode{}
+func asWanted(d spec.Cluster) map[string]effective.Node {
+	all := map[string]effective.Node{}
 	for _, name := range d.Names() {
-		now := effectiveNode{Agent: agentRunning, AgentVersion: types.StringValue("1")}
+		now := effective.Node{Agent: effective.AgentRunning, AgentVersion: types.StringValue("1")}
 		m := clustertest.Machines(d)[name]
 		for _, s := range m.Stores {
 			now.Stores = append(now.Stores, onDisk(s.Path, s.Device, 1))
 		}
 		now.SideDisk = new(onDisk(m.SideDisk.Path, m.SideDisk.Device, 1))
-		all[name] = planned(d, name, now, clustertest.Specs(d)[name])
+		all[name] = effective.Planned(d, name, now, clustertest.Specs(d)[name])
 	}
 	return all
+}
+
+func onDisk(path, device string, size int64) effective.Store {
+	return effective.Store{Path: path, Device: types.StringValue(device), SizeBytes: types.Int64Value(size)}
 }

@@ -77,7 +77,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	if replaces { // the old cluster occupies the location, and is destroyed first
 		return
 	}
-	p, err := r.open(want)
+	p, err := r.env.OpenCluster(want)
 	switch {
 	case errors.Is(err, env.ErrUnknown):
 		return
@@ -93,7 +93,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	// Terraform does not indicate whether it is replacing a tainted resource, and it runs this plan before it destroys
 	// one. The remains of the failed creation may be the only obstacle, and Create checks again once they are gone.
 	if found.Unopened {
-		warn(found.Refused, &resp.Diagnostics)
+		diags.Warn(found.Refused, &resp.Diagnostics)
 	} else {
 		for _, p := range found.Refused {
 			resp.Diagnostics.Append(diags.Error(p))
@@ -105,9 +105,9 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	if tainted { // the cluster that Preflight has found is destroyed first
 		found.Notices = slices.DeleteFunc(found.Notices, func(p problem.Error) bool { return errors.Is(p.Err, plan.ErrAdopts) })
 	}
-	warn(found.Notices, &resp.Diagnostics)
+	diags.Warn(found.Notices, &resp.Diagnostics)
 	if len(found.Refused) == 0 && !slices.ContainsFunc(found.Notices, func(p problem.Error) bool { return run.IsUnreachable(p.Err) }) {
-		warn(r.cloudNotices(ctx, want, uuid.NewString(), nil), &resp.Diagnostics)
+		diags.Warn(r.cloudNotices(ctx, want, uuid.NewString(), nil), &resp.Diagnostics)
 	}
 }
 

@@ -83,12 +83,12 @@ func (r *Resource) previewCloud(ctx context.Context, config tfsdk.Config, m *mod
 		at, _ = p.(*gce.Platform)
 	}
 	if at == nil {
-		warn(draft.Unchecked(), ds)
+		diags.Warn(draft.Unchecked(), ds)
 		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, previewTimeout)
 	defer cancel()
 	notices, err := at.Preview(ctx, draft)
-	warn(notices, ds)
+	diags.Warn(notices, ds)
 	return err
 }

@@ -19,13 +19,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // read is one attempt of Read.
 func (r *Resource) read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
 	ds := &resp.Diagnostics
-	r.pinHostKeys(ctx, req.Private, ds)
+	r.env.PinHostKeys(ctx, req.Private, ds)
 	var m model.Cluster
 	ds.Append(req.State.Get(ctx, &m)...)
 	d, ok := m.Desired(ctx, ds)
@@ -36,7 +37,7 @@ func (r *Resource) read(ctx context.Context, req resource.ReadRequest, resp *res
 	defer func() { noteUnplanned(ctx, r.env, resp.State) }()
 	setIdentity(ctx, resp.Identity, d.Location, ds) // always set: Terraform reports a missing identity as a provider bug
 	r.beginRefresh(ctx, &m, d, resp.Private, ds)
-	defer r.saveHostKeys(ctx, d.Location, resp.Private, ds)
+	defer r.env.SaveHostKeys(ctx, d.Location, resp.Private, ds)
 	found := r.look(ctx, &m, d, ds)
 	was, known := loadOwnership(ctx, req.Private, ds)
 	is := fateOf(found.sighting, was)
@@ -51,7 +52,7 @@ func (r *Resource) read(ctx context.Context, req resource.ReadRequest, resp *res
 	case is == fatePresent, is == fateShared:
 		r.readPresent(ctx, found, &m, d, &mine, resp)
 	case is == fateUnusable: // the plan then reports the error and shows a change
-		store(ctx, resp.Private, unrepairableKey, []string{}, ds)
+		private.Store(ctx, resp.Private, unrepairableKey, []string{}, ds)
 		fallthrough
 	case mine.Loss != nil: // the plan reports it
 		ds.Append(resp.State.SetAttribute(ctx, path.Root("ready_nodes"), []string{})...)
@@ -73,7 +74,7 @@ type finding struct {
 
 // look inspects the location of the cluster d, whose state is m.
 func (r *Resource) look(ctx context.Context, m *model.Cluster, d spec.Cluster, ds *diag.Diagnostics) finding {
-	p, err := r.open(d)
+	p, err := r.env.OpenCluster(d)
 	if err != nil {
 		return finding{sighting: sighting{Err: err}}
 	}

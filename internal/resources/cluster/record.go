@@ -5,7 +5,6 @@ package cluster
 
 import (
 	"context"
-	"encoding/json"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/types"
@@ -14,18 +13,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Terraform plans a second time during an apply, from the state that the first plan refreshed, and requires the same values.
 // So the operations are computed from a record in the private state, and not from the cluster as it is at that moment.
-
-// Keys of the private state.
-const (
-	recordKey   = "baseline"
-	approvedKey = "operations" // from ModifyPlan to Update
-)
 
 // record is the last observation of a cluster. Terraform reports any change of the private state as drift, so an apply and a
 // refresh must write the same record for the same cluster.
@@ -36,32 +31,9 @@ type record struct {
 	Imported bool `json:"imported,omitempty"`
 }
 
-// load reads a key of the private state into v. It returns false if the key is missing, as in the states of earlier releases.
-func load[T any](ctx context.Context, from private, key string, ds *diag.Diagnostics) (v T, ok bool) {
-	b, d := from.GetKey(ctx, key)
-	ds.Append(d...)
-	if len(b) == 0 {
-		return v, false
-	}
-	if err := json.Unmarshal(b, &v); err != nil {
-		ds.AddError("The state cannot be read", "The private key "+key+" is corrupt: "+err.Error())
-	}
-	return v, true
-}
-
-// store writes a key of the private state.
-func store[T any](ctx context.Context, in private, key string, v T, ds *diag.Diagnostics) {
-	b, err := json.Marshal(v)
-	if err != nil {
-		ds.AddError("The state cannot be written", err.Error())
-		return
-	}
-	ds.Append(in.SetKey(ctx, key, b)...)
-}
-
 // observe observes the cluster of configuration d, and returns its observation and a new record. The parameter last is the previous
 // record, and known is the value of the "effective" attribute.
-func (r *Resource) observe(ctx context.Context, p platform.Platform, id string, d spec.Cluster, known map[string]effectiveNode, last record) (observation, record) {
+func (r *Resource) observe(ctx context.Context, p platform.Platform, id string, d spec.Cluster, known map[string]effective.Node, last record) (observation, record) {
 	v := observeCluster(ctx, p, id, d, known)
 	next := record{Baseline: last.Next(id, d, v.seen), Imported: last.Imported}
 	wanted := r.wantedBuild(d, installedOf(next.Baseline, d))
@@ -70,7 +42,7 @@ func (r *Resource) observe(ctx context.Context, p platform.Platform, id string, 
 		shown = plan.Build{}
 	}
 	for name, n := range v.effective {
-		v.effective[name] = n.upgraded(v.seen.Nodes[name], shown)
+		v.effective[name] = n.Upgraded(v.seen.Nodes[name], shown)
 	}
 	next.Binary = wanted.Sum
 	next.BinaryVersion = wanted.Version
@@ -79,19 +51,19 @@ func (r *Resource) observe(ctx context.Context, p platform.Platform, id string, 
 }
 
 // beginRefresh records that no node has responded to this refresh yet.
-func (r *Resource) beginRefresh(ctx context.Context, m *model.Cluster, d spec.Cluster, state private, ds *diag.Diagnostics) {
+func (r *Resource) beginRefresh(ctx context.Context, m *model.Cluster, d spec.Cluster, state private.State, ds *diag.Diagnostics) {
 	id := m.ID.ValueString()
 	r.env.MarkRefreshed(id)
-	rec, exists := load[record](ctx, state, recordKey, ds)
+	rec, exists := private.Load[record](ctx, state, private.BaselineKey, ds)
 	rec.Baseline = rec.Next(id, d, plan.Observation{PlatformUnknown: true})
 	rec.Imported = rec.Imported || !exists && len(m.Effective.Elements()) == 0
-	store(ctx, state, recordKey, rec, ds)
+	private.Store(ctx, state, private.BaselineKey, rec, ds)
 }
 
 // refresh observes and records the cluster.
-func (r *Resource) refresh(ctx context.Context, p platform.Platform, m *model.Cluster, d spec.Cluster, state private, ds *diag.Diagnostics) observation {
-	last, _ := load[record](ctx, state, recordKey, ds)
-	v, rec := r.observe(ctx, p, m.ID.ValueString(), d, effectiveOf(ctx, m, ds), last)
+func (r *Resource) refresh(ctx context.Context, p platform.Platform, m *model.Cluster, d spec.Cluster, state private.State, ds *diag.Diagnostics) observation {
+	last, _ := private.Load[record](ctx, state, private.BaselineKey, ds)
+	v, rec := r.observe(ctx, p, m.ID.ValueString(), d, effective.Of(ctx, m, ds), last)
 	v.remember(ctx, d, rec, state, ds)
 	observeCA(ctx, m, p, d, v.seen.Nodes)
 	m.PlannedOperations = types.ListValueMust(types.StringType, nil) // it is null after an import
@@ -99,8 +71,8 @@ func (r *Resource) refresh(ctx context.Context, p platform.Platform, m *model.Cl
 }
 
 // afterApply observes and records the cluster after an apply.
-func (r *Resource) afterApply(ctx context.Context, w *run.Apply, known map[string]effectiveNode, state private, ds *diag.Diagnostics) observation {
-	last, _ := load[record](ctx, state, recordKey, ds)
+func (r *Resource) afterApply(ctx context.Context, w *run.Apply, known map[string]effective.Node, state private.State, ds *diag.Diagnostics) observation {
+	last, _ := private.Load[record](ctx, state, private.BaselineKey, ds)
 	last.Imported = false
 	v, rec := r.observe(ctx, w.Platform, w.ID, w.Want, known, last)
 	v.remember(ctx, w.Want, rec, state, ds)
@@ -108,9 +80,9 @@ func (r *Resource) afterApply(ctx context.Context, w *run.Apply, known map[strin
 }
 
 // remember writes all that the private state keeps of an observation.
-func (v observation) remember(ctx context.Context, d spec.Cluster, rec record, state private, ds *diag.Diagnostics) {
-	store(ctx, state, recordKey, rec, ds)
-	store(ctx, state, unrepairableKey, plan.Unrepairable(v.health, d.Names()), ds)
+func (v observation) remember(ctx context.Context, d spec.Cluster, rec record, state private.State, ds *diag.Diagnostics) {
+	private.Store(ctx, state, private.BaselineKey, rec, ds)
+	private.Store(ctx, state, unrepairableKey, plan.Unrepairable(v.health, d.Names()), ds)
 	noteCACopy(ctx, v.seen.Nodes, state, ds)
 }
 
@@ -146,18 +118,12 @@ type ownership struct {
 	OnlyUnprotects bool `json:"lowers,omitempty"`
 }
 
-// private is the framework's private state.
-type private interface {
-	GetKey(ctx context.Context, key string) ([]byte, diag.Diagnostics)
-	SetKey(ctx context.Context, key string, value []byte) diag.Diagnostics
-}
-
 // loadOwnership reads the ownership record from the private state. ok is false if the record is missing, as in states written
 // by 0.1.0.
-func loadOwnership(ctx context.Context, from private, ds *diag.Diagnostics) (h ownership, ok bool) {
-	return load[ownership](ctx, from, ownershipKey, ds)
+func loadOwnership(ctx context.Context, from private.State, ds *diag.Diagnostics) (h ownership, ok bool) {
+	return private.Load[ownership](ctx, from, ownershipKey, ds)
 }
 
-func (h ownership) save(ctx context.Context, in private, ds *diag.Diagnostics) {
-	store(ctx, in, ownershipKey, h, ds)
+func (h ownership) save(ctx context.Context, in private.State, ds *diag.Diagnostics) {
+	private.Store(ctx, in, ownershipKey, h, ds)
 }

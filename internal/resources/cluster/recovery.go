@@ -16,8 +16,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -59,7 +61,7 @@ func onlyUnprotects(old, want spec.Cluster) bool {
 // have their own protection flag, so if all nodes are ready, a full apply runs and clears that flag too. It does not run
 // if it would install a binary, which may be refused.
 func skipsFullApply(ctx context.Context, m *model.Cluster, want spec.Cluster, ds *diag.Diagnostics) bool {
-	for _, n := range effectiveOf(ctx, m, ds) {
+	for _, n := range effective.Of(ctx, m, ds) {
 		if slices.ContainsFunc(n.Pending, plan.IsUpgrade) {
 			return true
 		}
@@ -92,7 +94,7 @@ func (r *Resource) unprotect(ctx context.Context, m *model.Cluster, mine ownersh
 	if !ok || resp.Diagnostics.HasError() {
 		return
 	}
-	limited, cancel := context.WithTimeout(ctx, finalObserveTimeout)
+	limited, cancel := context.WithTimeout(ctx, env.FinalObserveTimeout)
 	defer cancel()
 	p, err := r.env.Open(where)
 	if err == nil {

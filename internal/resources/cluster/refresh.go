@@ -6,9 +6,7 @@ package cluster
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
-	"strings"
 	"sync"
 
 	"github.com/hashicorp/terraform-plugin-framework/attr"
@@ -21,14 +19,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // observation is the observed state of a cluster, in the form of the resource's attributes.
 type observation struct {
-	effective map[string]effectiveNode
+	effective map[string]effective.Node
 	specs     map[string]*agentapi.Spec // the desired specs, if known
 	endpoints map[string]string
 	instances map[string]attr.Value
@@ -42,8 +42,8 @@ type observation struct {
 }
 
 // observeCluster observes the cluster. last is the previous state of the nodes.
-func observeCluster(ctx context.Context, p platform.Platform, id string, d spec.Cluster, last map[string]effectiveNode) observation {
-	v := observation{effective: map[string]effectiveNode{}, pending: []string{}}
+func observeCluster(ctx context.Context, p platform.Platform, id string, d spec.Cluster, last map[string]effective.Node) observation {
+	v := observation{effective: map[string]effective.Node{}, pending: []string{}}
 	machines, err := p.Observe(ctx)
 	if err != nil {
 		v.warnings = append(v.warnings, problem.From("The machines of the cluster could not be observed", err, ""))
@@ -54,21 +54,21 @@ func observeCluster(ctx context.Context, p platform.Platform, id string, d spec.
 	v.seen.Machines = machines
 	var wg sync.WaitGroup
 	wg.Go(func() { v.seen.Pending = observe.Pendings(ctx, p, d.Names()) })
-	wg.Go(func() { run.ObservePlatform(ctx, p, d.Platform(id, "", createdNodes(d, last)), &v.seen) })
+	wg.Go(func() { run.ObservePlatform(ctx, p, d.Platform(id, "", effective.Created(d, last)), &v.seen) })
 	v.seen.Nodes = observe.Settled(ctx, p, d.Names())
 	wg.Wait()
 	nodes, pending, cloud := v.seen.Nodes, v.seen.Pending, v.seen.Platform
 	v.health = nodes.Health()
 	v.ready = v.health.Ready
 	for _, name := range d.Names() {
-		steps := append(platformLines(d.Location, cloud[name]), plan.PendingReboot(d, name, v.seen)...)
-		v.effective[name] = observed(nodes[name], pending, v.specs[name], last[name]).withPlatformSteps(steps)
+		steps := append(effective.PlatformLines(d.Location, cloud[name]), plan.PendingReboot(d, name, v.seen)...)
+		v.effective[name] = effective.Observed(nodes[name], pending, v.specs[name], last[name]).WithPlatformSteps(steps)
 	}
-	v.pending = platformLines(d.Location, cloud[""])
+	v.pending = effective.PlatformLines(d.Location, cloud[""])
 	if v.seen.Unanswered != nil && err == nil { // the plan reports other errors
 		v.warnings = append(v.warnings, plan.PlatformUnanswered(d, v.seen.Unanswered))
 	}
-	v.warnings = append(v.warnings, plan.HealthWarnings(notDrift(v.health))...)
+	v.warnings = append(v.warnings, plan.HealthWarnings(env.NotDrift(v.health))...)
 	if p := plan.BlockingProblems(pending); p != nil {
 		v.warnings = append(v.warnings, *p)
 	}
@@ -89,11 +89,11 @@ func observeCluster(ctx context.Context, p platform.Platform, id string, d spec.
 // set writes the observations into the model.
 func (v observation) set(ctx context.Context, m *model.Cluster) diag.Diagnostics {
 	var ds, d diag.Diagnostics
-	m.Effective, d = effectiveValue(ctx, v.effective)
+	m.Effective, d = effective.Value(ctx, v.effective)
 	ds.Append(d...)
 	m.ReadyNodes, d = types.ListValueFrom(ctx, types.StringType, v.ready)
 	ds.Append(d...)
-	m.Pending, d = types.ListValueFrom(ctx, types.StringType, nonNil(v.pending))
+	m.Pending, d = types.ListValueFrom(ctx, types.StringType, model.NonNil(v.pending))
 	ds.Append(d...)
 	if len(v.endpoints) > 0 {
 		m.Endpoints, d = types.MapValueFrom(ctx, types.StringType, v.endpoints)
@@ -110,41 +110,13 @@ func (v observation) set(ctx context.Context, m *model.Cluster) diag.Diagnostics
 	return ds
 }
 
-func effectiveValue(ctx context.Context, nodes map[string]effectiveNode) (types.Map, diag.Diagnostics) {
-	return types.MapValueFrom(ctx, model.EffectiveType.ElemType, nodes)
-}
-
-// effectiveOf decodes the "effective" attribute, and omits nodes that are unknown. In the plan of an unresponsive node,
-// only agent_version is unknown.
-func effectiveOf(ctx context.Context, m *model.Cluster, ds *diag.Diagnostics) map[string]effectiveNode {
-	if m.Effective.IsNull() || m.Effective.IsUnknown() {
-		return nil
-	}
-	nodes := map[string]effectiveNode{}
-	known := m.Effective.Elements()
-	maps.DeleteFunc(known, func(_ string, v attr.Value) bool { return v.IsUnknown() })
-	ds.Append(types.MapValueMust(model.EffectiveType.ElemType, known).ElementsAs(ctx, &nodes, false)...)
-	return nodes
-}
-
 // shortfalls lists where the observed state falls short of the plan after an apply, with the health findings that explain
 // why.
 func (v observation) shortfalls(d spec.Cluster) []string {
 	lines := slices.Clone(v.pending)
 	for _, name := range d.Names() {
 		reached := len(lines)
-		n, want := v.effective[name], planned(d, name, v.effective[name], v.specs[name])
-		add := func(attribute string, is, shall any) {
-			if is != shall {
-				lines = append(lines, fmt.Sprintf("node %s: %s is %v, not %v", name, attribute, is, shall))
-			}
-		}
-		add("agent", n.Agent, want.Agent)
-		add("engine", n.Engine, want.Engine)
-		add("raft_logstore", n.RaftLogStore, want.RaftLogStore)
-		add("wal_failover.mode", n.WALFailover.Mode, want.WALFailover.Mode)
-		add("wal_failover.sides", strings.Join(n.WALFailover.Sides, ", "), strings.Join(want.WALFailover.Sides, ", "))
-		for _, l := range slices.Concat(n.SpecDifferences, n.RestartRequired, n.Pending) {
+		for _, l := range v.effective[name].Shortfalls(d, name, v.specs[name]) {
 			lines = append(lines, fmt.Sprintf("node %s: %s", name, l))
 		}
 		if len(lines) == reached && slices.Contains(v.ready, name) {

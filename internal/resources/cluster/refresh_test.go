@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
@@ -21,18 +22,18 @@ import (
 // fails if "effective" is read with decode, which requires every value to be known.
 func TestPlannedEffectiveOfASilentNode(t *testing.T) {
 	d := spec.Cluster{FailoverMode: spec.Disabled, Nodes: map[string]spec.Node{"a": {Voter: true, LogStore: agentapi.RaftLogStore{Backend: "wal"}}}}
-	before := effectiveNode{
-		Agent: agentUnreachable, Engine: agentapi.EngineRunning,
-		Stores: []effectiveStore{onDisk("/srv/a/data1/store", "/dev/loop1", 10<<30)},
+	before := effective.Node{
+		Agent: effective.AgentUnreachable, Engine: agentapi.EngineRunning,
+		Stores: []effective.Store{onDisk("/srv/a/data1/store", "/dev/loop1", 10<<30)},
 	}
 	before.RaftLogStore.Backend = "wal"
-	v, ds := effectiveValue(t.Context(), map[string]effectiveNode{"a": planned(d, "a", before, nil)})
+	v, ds := effective.Value(t.Context(), map[string]effective.Node{"a": effective.Planned(d, "a", before, nil)})
 	if ds.HasError() {
 		t.Fatal(ds)
 	}
 	m := model.Cluster{Effective: v}
 	var read diag.Diagnostics
-	planned := effectiveOf(t.Context(), &m, &read)
+	planned := effective.Of(t.Context(), &m, &read)
 	if read.HasError() {
 		t.Fatal(read)
 	}
@@ -40,8 +41,8 @@ func TestPlannedEffectiveOfASilentNode(t *testing.T) {
 		t.Errorf("agent_version is %v, want unknown", planned["a"].AgentVersion)
 	}
 	after := before
-	after.Stores = []effectiveStore{onDisk("/srv/a/data1/store", "/dev/loop2", 10<<30)}
-	if diff := cmp.Diff(before.Stores, effectiveAfterApply(after, planned["a"]).Stores); diff != "" {
+	after.Stores = []effective.Store{onDisk("/srv/a/data1/store", "/dev/loop2", 10<<30)}
+	if diff := cmp.Diff(before.Stores, effective.AfterApply(after, planned["a"]).Stores); diff != "" {
 		t.Errorf("stores after the apply (-planned +state):\n%s", diff)
 	}
 }

@@ -15,7 +15,6 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -31,9 +30,6 @@ const (
 	createSSHTimeout = 30 * time.Minute // includes uploading binaries and installing packages
 	updateTimeout    = 30 * time.Minute
 	deleteTimeout    = 10 * time.Minute
-	// finalObserveTimeout limits the final observation after an apply, including one that failed or was interrupted. The
-	// observation reuses open connections, and also inspects the disks.
-	finalObserveTimeout = 40 * time.Second
 )
 
 // Resource is the resource holdfast_cluster.
@@ -84,19 +80,6 @@ func setIdentity(ctx context.Context, id *tfsdk.ResourceIdentity, l spec.Locatio
 	}
 }
 
-func report(f plan.Findings, ds *diag.Diagnostics) {
-	for _, p := range f.Errors {
-		ds.Append(diags.Error(p))
-	}
-	warn(f.Warnings, ds)
-}
-
-func warn(all []problem.Error, ds *diag.Diagnostics) {
-	for _, p := range all {
-		ds.Append(diags.Warning(p))
-	}
-}
-
 // newApply prepares an apply, or returns nil after adding an error to ds. It needs config because plans do not contain the
 // secrets.
 func (r *Resource) newApply(ctx context.Context, m *model.Cluster, config tfsdk.Config, has existing, ds *diag.Diagnostics) *run.Apply {
@@ -117,7 +100,7 @@ func (r *Resource) newApply(ctx context.Context, m *model.Cluster, config tfsdk.
 	}
 	w := &run.Apply{Binary: binary, Want: d}
 	model.WithRestoreIdentity(ctx, config, &w.Want, ds)
-	if w.Platform, err = r.open(d); err != nil {
+	if w.Platform, err = r.env.OpenCluster(d); err != nil {
 		ds.Append(diags.Error(problem.From("The cluster's location cannot be used", err, "")))
 		return nil
 	}
@@ -141,14 +124,6 @@ func expect(p platform.Platform, id string) {
 	if e, ok := p.(platform.Expecter); ok {
 		e.Expect(id)
 	}
-}
-
-// open returns the platform that can create the cluster d.
-func (r *Resource) open(d spec.Cluster) (platform.Platform, error) {
-	if d.Cloud != nil {
-		return r.env.OpenFor(d.Location, *d.Cloud)
-	}
-	return r.env.Open(d.Location)
 }
 
 // plannedSettings returns the "settings" attribute of a plan.

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
@@ -17,7 +18,7 @@ import (
 func (v *observation) keepPlanned(w *run.Apply, m *model.Cluster) {
 	for name := range w.Skipped() {
 		last := v.effective[name]
-		promised := planned(w.Want, name, last, v.specs[name])
+		promised := effective.Planned(w.Want, name, last, v.specs[name])
 		promised.AgentVersion = last.AgentVersion
 		promised.Stores = last.Stores
 		promised.SideDisk = last.SideDisk

@@ -13,8 +13,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
@@ -44,24 +44,24 @@ func hideUncertain(ctx context.Context, m, was *model.Cluster, u plan.Update, ds
 		return !unknown.Any("nodes."+name+".address", "nodes."+name+".cluster_address")
 	})
 
-	before := effectiveOf(ctx, was, ds)
-	certain := map[string]effectiveNode{}
-	for name, n := range effectiveOf(ctx, m, ds) {
+	before := effective.Of(ctx, was, ds)
+	certain := map[string]effective.Node{}
+	for name, n := range effective.Of(ctx, m, ds) {
 		if disruptive {
-			n = n.onUnknownMachine()
+			n = n.OnUnknownMachine()
 		}
-		unchanged := n.Agent == agentRunning && reflect.DeepEqual(n.onUnknownMachine(), before[name].onUnknownMachine())
+		unchanged := n.Agent == effective.AgentRunning && reflect.DeepEqual(n.OnUnknownMachine(), before[name].OnUnknownMachine())
 		if unchanged && !unknown.Any("raft_logstore", "wal_failover", "nodes."+name+".raft_logstore") {
 			certain[name] = n
 		}
 	}
-	m.Effective = plannedEffective(ctx, names, certain, ds)
+	m.Effective = effective.PlannedValue(ctx, names, certain, ds)
 }
 
 // withOutcomes returns the planned "effective" attribute without the values that the operations may change as a side effect.
 // The state must keep every planned value, so the next refresh would report such a change as drift.
 func withOutcomes(ctx context.Context, m *model.Cluster, want spec.Cluster, ops plan.Operations, ds *diag.Diagnostics) types.Map {
-	nodes := effectiveOf(ctx, m, ds)
+	nodes := effective.Of(ctx, m, ds)
 	for _, o := range ops {
 		n, known := nodes[o.Node]
 		if !known {
@@ -70,34 +70,7 @@ func withOutcomes(ctx context.Context, m *model.Cluster, want spec.Cluster, ops 
 		if o.Kind == plan.KindUpgrade {
 			n.AgentVersion = types.StringUnknown()
 		}
-		nodes[o.Node] = n.withUnknown(o.MayChange())
+		nodes[o.Node] = n.WithUnknown(o.MayChange())
 	}
-	return plannedEffective(ctx, want.Names(), nodes, ds)
-}
-
-// onUnknownMachine returns n without the values that its machine determines rather than the configuration.
-func (n effectiveNode) onUnknownMachine() effectiveNode {
-	n.AgentVersion = types.StringUnknown()
-	return n.withUnknown(platform.AllDiskValues)
-}
-
-// withUnknown returns n without the given values.
-func (n effectiveNode) withUnknown(values platform.DiskValues) effectiveNode {
-	hide := func(s effectiveStore, size platform.DiskValues) effectiveStore {
-		if values&platform.DeviceNames != 0 {
-			s.Device = types.StringUnknown()
-		}
-		if values&size != 0 {
-			s.SizeBytes = types.Int64Unknown()
-		}
-		return s
-	}
-	n.Stores = slices.Clone(n.Stores)
-	for i, s := range n.Stores {
-		n.Stores[i] = hide(s, platform.StoreSizes)
-	}
-	if n.SideDisk != nil {
-		n.SideDisk = new(hide(*n.SideDisk, platform.SideSize))
-	}
-	return n
+	return effective.PlannedValue(ctx, want.Names(), nodes, ds)
 }

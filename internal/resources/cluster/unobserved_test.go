@@ -41,7 +41,7 @@ func TestUnobserved(t *testing.T) {
 			lose(v, other)
 			v.seen.Platform = platform.Pending{"b": {{Text: "label machine"}}}
 		}, other, true},
-		"no pending operations":     {func(v *observation) { delete(v.seen.Pending, "b") }, errNoPending, true},
+		"no pending operations":     {func(v *observation) { delete(v.seen.Pending, "b") }, env.ErrNoPending, true},
 		"the settings are unread":   {func(v *observation) { v.failures = []error{other} }, other, true},
 		"no server is ready":        {func(v *observation) { v.health.Ready = nil }, errNoSettings, true},
 		"the cloud does not answer": {func(v *observation) { v.seen.Unanswered = other }, other, true},
@@ -58,11 +58,11 @@ func TestUnobserved(t *testing.T) {
 		case p == nil && tc.want == nil:
 		case p == nil || !errors.Is(p, tc.want):
 			t.Errorf("%s: got %v, want %v", name, p, tc.want)
-		case mayPass(diag.Diagnostics{env.NotObserved(*p)}) != tc.retried:
+		case env.MayPass(diag.Diagnostics{env.NotObserved(*p)}) != tc.retried:
 			t.Errorf("%s: retried: %t", name, !tc.retried)
 		}
 	}
-	if mayPass(diag.Diagnostics{new(env.Env).FailedRefresh(problem.Error{Err: other})}) {
+	if env.MayPass(diag.Diagnostics{new(env.Env).FailedRefresh(problem.Error{Err: other})}) {
 		t.Error("a refresh that is not read-only is repeated")
 	}
 }

@@ -5,7 +5,6 @@ package cluster
 
 import (
 	"context"
-	"maps"
 	"slices"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
@@ -15,15 +14,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Update implements resource.Resource. If it fails, the state records the progress made.
 func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
 	defer r.env.ForgetClusters()
-	r.pinHostKeys(ctx, req.Private, &resp.Diagnostics)
+	r.env.PinHostKeys(ctx, req.Private, &resp.Diagnostics)
 	var m, was model.Cluster
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
 	resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
@@ -37,7 +39,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		return
 	}
 	defer recordApplied(ctx, w, resp.Private, &resp.Diagnostics)
-	defer r.saveHostKeys(ctx, w.Want.Location, resp.Private, &resp.Diagnostics)
+	defer r.env.SaveHostKeys(ctx, w.Want.Location, resp.Private, &resp.Diagnostics)
 	m.Location = m.ServerLocation(ctx, was.Location, &resp.Diagnostics)
 	w.ID = m.ID.ValueString()
 	expect(w.Platform, w.ID)
@@ -45,13 +47,13 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		r.rebuild(ctx, w, &m, mine, resp)
 		return
 	}
-	planned := effectiveOf(ctx, &m, &resp.Diagnostics)
-	last := effectiveOf(ctx, &was, &resp.Diagnostics)
-	w.Known = createdNodes(w.Want, last)
-	w.Plan, _ = load[plan.Operations](ctx, req.Private, approvedKey, &resp.Diagnostics)
-	resp.Diagnostics.Append(resp.Private.SetKey(ctx, approvedKey, nil)...)
+	planned := effective.Of(ctx, &m, &resp.Diagnostics)
+	last := effective.Of(ctx, &was, &resp.Diagnostics)
+	w.Known = effective.Created(w.Want, last)
+	w.Plan, _ = private.Load[plan.Operations](ctx, req.Private, private.ApprovedKey, &resp.Diagnostics)
+	resp.Diagnostics.Append(resp.Private.SetKey(ctx, private.ApprovedKey, nil)...)
 	if m.PlannedOperations.IsUnknown() { // the zones of new nodes were unknown
-		m.PlannedOperations = listOf(ctx, w.Plan.ForPolicies(), &resp.Diagnostics)
+		m.PlannedOperations = model.ListOf(ctx, w.Plan.ForPolicies(), &resp.Diagnostics)
 	}
 	old, oldKnown := was.Desired(ctx, &resp.Diagnostics)
 	if mine.Unconfigured {
@@ -65,7 +67,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		w.Required = plan.Readdressed(old, w.Want)
 		w.Leaving = r.leaving(old, w.Want.Location, w.Plan, &resp.Diagnostics)
 	}
-	rec, _ := load[record](ctx, req.Private, recordKey, &resp.Diagnostics)
+	rec, _ := private.Load[record](ctx, req.Private, private.BaselineKey, &resp.Diagnostics)
 	timeout, ds := m.Timeouts.Update(ctx, updateTimeout)
 	resp.Diagnostics.Append(ds...)
 	if resp.Diagnostics.HasError() {
@@ -84,13 +86,13 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	if err == nil {
 		err = w.Converge(limited)
 	}
-	warn(w.Notices, &resp.Diagnostics)
+	diags.Warn(w.Notices, &resp.Diagnostics)
 	if err == nil && (mine.Restore || mine.Unconfigured) {
 		mine.Restore, mine.Unconfigured = false, false
 		mine.save(ctx, resp.Private, &resp.Diagnostics)
 	}
 
-	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), finalObserveTimeout)
+	after, cancelAfter := context.WithTimeout(context.WithoutCancel(ctx), env.FinalObserveTimeout)
 	defer cancelAfter()
 	for name, n := range last {
 		if err == nil { // pending operations are done, unless an agent still reports them
@@ -119,7 +121,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		m.CACertificate = was.CACertificate
 		observeCA(after, &m, w.Platform, old, v.seen.Nodes)
 		m.BinaryVersion = was.BinaryVersion
-		m.Nodes = withoutNodes(ctx, withAddedNodes(ctx, was.Nodes, m.Nodes, &resp.Diagnostics), w.Left())
+		m.Nodes = withoutNodes(ctx, model.WithAddedNodes(ctx, was.Nodes, m.Nodes, &resp.Diagnostics), w.Left())
 		m.Stores, m.SideDisk, m.Binary, m.Settings, m.Endpoints = was.Stores, was.SideDisk, was.Binary, was.Settings, was.Endpoints
 		resp.Diagnostics.Append(v.set(ctx, &m)...)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
@@ -129,13 +131,13 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		return
 	}
 	for name, p := range planned {
-		v.effective[name] = effectiveAfterApply(v.effective[name], p)
+		v.effective[name] = effective.AfterApply(v.effective[name], p)
 	}
 	if m.CACertificate.IsUnknown() {
 		m.CACertificate = was.CACertificate
 		observeCA(after, &m, w.Platform, w.Want, v.seen.Nodes)
 	}
-	r.pruneHostKeys(ctx, w.Want.Location, resp.Private, &resp.Diagnostics)
+	r.env.PruneHostKeys(ctx, w.Want.Location, resp.Private, &resp.Diagnostics)
 	v.settings = nil // the apply has set the settings as planned
 	resp.Diagnostics.Append(v.set(ctx, &m)...)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
@@ -154,20 +156,6 @@ func (r *Resource) leaving(old spec.Cluster, now spec.Location, ops plan.Operati
 		ds.Append(diags.Error(problem.From("The nodes to remove cannot be reached", err, "This step changed nothing.")))
 	}
 	return l
-}
-
-// withAddedNodes returns the previous nodes plus those that the apply started to add. If the user then removes the new nodes
-// from the configuration, the next apply removes them from the cluster instead of leaving untracked servers.
-func withAddedNodes(ctx context.Context, was, wanted types.Map, ds *diag.Diagnostics) types.Map {
-	all := maps.Clone(was.Elements())
-	for name, node := range wanted.Elements() {
-		if _, there := all[name]; !there {
-			all[name] = node
-		}
-	}
-	merged, d := types.MapValue(was.ElementType(ctx), all)
-	ds.Append(d...)
-	return merged
 }
 
 // withoutNodes returns nodes without those that the apply has removed. If the user then reverts the edit, they join as new nodes.

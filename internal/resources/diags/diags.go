@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -23,6 +24,21 @@ func Error(p problem.Error) diag.Diagnostic {
 // Warning converts a problem to a warning diagnostic.
 func Warning(p problem.Error) diag.Diagnostic {
 	return withPath(p, diag.NewWarningDiagnostic(p.What, problem.Detail(p)))
+}
+
+// Warn adds a warning for each problem.
+func Warn(all []problem.Error, ds *diag.Diagnostics) {
+	for _, p := range all {
+		ds.Append(Warning(p))
+	}
+}
+
+// Report adds the errors and warnings of a plan.
+func Report(f plan.Findings, ds *diag.Diagnostics) {
+	for _, p := range f.Errors {
+		ds.Append(Error(p))
+	}
+	Warn(f.Warnings, ds)
 }
 
 func withPath(p problem.Error, d diag.Diagnostic) diag.Diagnostic {

@@ -125,6 +125,14 @@ func (e *Env) open(l spec.Location) (platform.Platform, error) {
 	return e.SSH(l.Machines)
 }
 
+// OpenCluster returns the platform that can create the cluster or pool d.
+func (e *Env) OpenCluster(d spec.Cluster) (platform.Platform, error) {
+	if d.Cloud != nil {
+		return e.OpenFor(d.Location, *d.Cloud)
+	}
+	return e.Open(d.Location)
+}
+
 // OpenFor is like Open for callers that create machines on Compute Engine. The platform shares its connections with the
 // one that Open returns.
 func (e *Env) OpenFor(l spec.Location, machines gce.Machines) (platform.Platform, error) {

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package env
 
 import (
 	"context"
@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -19,11 +20,11 @@ import (
 // record_host_keys would trust any key on each new CI runner.
 const hostKeysKey = "host_keys"
 
-// pinHostKeys makes all later connections require the keys in a state.
-func (r *Resource) pinHostKeys(ctx context.Context, state private, ds *diag.Diagnostics) {
-	keys, _ := load[map[string]string](ctx, state, hostKeysKey, ds)
+// PinHostKeys makes all later connections require the keys in a state.
+func (e *Env) PinHostKeys(ctx context.Context, state private.State, ds *diag.Diagnostics) {
+	keys, _ := private.Load[map[string]string](ctx, state, hostKeysKey, ds)
 	for name, key := range keys {
-		err := r.env.HostKeys.Pin(name, key)
+		err := e.HostKeys.Pin(name, key)
 		if err != nil {
 			ds.Append(diags.Error(problem.From("A machine has a different host key", err,
 				"Check the key on its console. If it is correct, set it in the node's host_keys, and apply with -target for the cluster.")))
@@ -31,25 +32,25 @@ func (r *Resource) pinHostKeys(ctx context.Context, state private, ds *diag.Diag
 	}
 }
 
-// saveHostKeys adds the keys of the machines at l to a state. It keeps the others, because after a failed apply both the
+// SaveHostKeys adds the keys of the machines at l to a state. It keeps the others, because after a failed apply both the
 // former and the new machines may be in use.
-func (r *Resource) saveHostKeys(ctx context.Context, l spec.Location, state private, ds *diag.Diagnostics) {
-	stored, _ := load[map[string]string](ctx, state, hostKeysKey, ds)
+func (e *Env) SaveHostKeys(ctx context.Context, l spec.Location, state private.State, ds *diag.Diagnostics) {
+	stored, _ := private.Load[map[string]string](ctx, state, hostKeysKey, ds)
 	keys := map[string]string{}
 	maps.Copy(keys, stored)
 	for _, m := range l.Machines {
 		name := sshhost.PinStoreName(m.InstanceID, m.Address, m.Port)
-		if key := r.env.HostKeys.Key(name); key != "" {
+		if key := e.HostKeys.Key(name); key != "" {
 			keys[name] = key
 		}
 	}
 	if len(keys) > 0 {
-		store(ctx, state, hostKeysKey, keys, ds)
+		private.Store(ctx, state, hostKeysKey, keys, ds)
 	}
 }
 
-// pruneHostKeys removes the keys of all machines but those at l, so that their addresses can be reused.
-func (r *Resource) pruneHostKeys(ctx context.Context, l spec.Location, state private, ds *diag.Diagnostics) {
+// PruneHostKeys removes the keys of all machines but those at l, so that their addresses can be reused.
+func (e *Env) PruneHostKeys(ctx context.Context, l spec.Location, state private.State, ds *diag.Diagnostics) {
 	ds.Append(state.SetKey(ctx, hostKeysKey, nil)...)
-	r.saveHostKeys(ctx, l, state, ds)
+	e.SaveHostKeys(ctx, l, state, ds)
 }

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package pool
 
 import (
 	"slices"
@@ -12,8 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
-func TestPoolOwesSecretsUntilNodeFinishes(t *testing.T) {
-	var rec poolRecord
+func TestOwesSecretsUntilNodeFinishes(t *testing.T) {
+	var rec record
 	rec.oweSecrets([]string{"x", "y"}, true)
 	rec.oweSecrets([]string{"y", "z"}, false)
 	if !slices.Equal(rec.SecretsOwed, []string{"y"}) {
@@ -21,7 +21,7 @@ func TestPoolOwesSecretsUntilNodeFinishes(t *testing.T) {
 	}
 }
 
-func TestPoolListsKnownRemovals(t *testing.T) {
+func TestListsKnownRemovals(t *testing.T) {
 	pool := func(location any, node string) tftypes.Value {
 		empty := tftypes.NewValue(tftypes.Object{AttributeTypes: map[string]tftypes.Type{}}, map[string]tftypes.Value{})
 		nodes := tftypes.NewValue(tftypes.Map{ElementType: empty.Type()}, map[string]tftypes.Value{node: empty})
@@ -30,7 +30,7 @@ func TestPoolListsKnownRemovals(t *testing.T) {
 	}
 	state := pool("local:/srv/orders", "x")
 	known := model.KnownPool(pool(tftypes.UnknownValue, "y"), state)
-	got := new(Pool).knownDestruction(t.Context(), known, model.PoolOf(state), poolRecord{})
+	got := new(Resource).knownDestruction(t.Context(), known, model.PoolOf(state), record{})
 	if len(got) != 1 || got[0].Why != "the apply removes x" {
 		t.Errorf("warnings: %v", got)
 	}

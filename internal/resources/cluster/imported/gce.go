@@ -1,12 +1,11 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package imported
 
 import (
 	"cmp"
 	"context"
-	"regexp"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
@@ -15,11 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
-// projectClusterRE matches PROJECT/CLUSTER, the short import ID of a Compute Engine cluster.
-var projectClusterRE = regexp.MustCompile(`^[a-z0-9.:-]+/[a-z0-9-]+$`)
-
 // onCloud adds the machines and disks that the Compute Engine project reports.
-func (f *importedCluster) onCloud(ctx context.Context, at *gce.Platform, where spec.Location) error {
+func (f *Config) onCloud(ctx context.Context, at *gce.Platform, where spec.Location) error {
 	made, err := at.Find(ctx, f.Names()...)
 	if err != nil || made == nil {
 		return err // if the cluster has just disappeared, the plan reports it
@@ -40,7 +36,7 @@ func (f *importedCluster) onCloud(ctx context.Context, at *gce.Platform, where s
 }
 
 // disk returns the configuration of a store's data disk.
-func (f *importedCluster) disk(i int) config.Disk {
+func (f *Config) disk(i int) config.Disk {
 	if f.Cloud == nil || i >= len(f.Cloud.Stores) {
 		return config.Disk{SizeGB: f.Stores[i].SizeGB}
 	}
@@ -48,7 +44,7 @@ func (f *importedCluster) disk(i int) config.Disk {
 }
 
 // side returns the configuration of the side disk.
-func (f *importedCluster) side() config.Disk {
+func (f *Config) side() config.Disk {
 	if f.Cloud == nil {
 		return config.Disk{SizeGB: f.SideDiskGB}
 	}

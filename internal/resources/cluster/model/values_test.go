@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package model
 
 import (
 	"maps"
@@ -25,7 +25,7 @@ func TestWithAddedNodes(t *testing.T) {
 		return types.MapValueMust(types.StringType, all)
 	}
 	var ds diag.Diagnostics
-	got := withAddedNodes(t.Context(), nodes("before", "a", "b", "c"), nodes("wanted", "a", "b", "d"), &ds)
+	got := WithAddedNodes(t.Context(), nodes("before", "a", "b", "c"), nodes("wanted", "a", "b", "d"), &ds)
 	if names := slices.Sorted(maps.Keys(got.Elements())); ds.HasError() || !cmp.Equal(names, []string{"a", "b", "c", "d"}) {
 		t.Errorf("%v, %v", names, ds)
 	}

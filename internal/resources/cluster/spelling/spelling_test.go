@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package spelling
 
 import (
 	"testing"
@@ -14,8 +14,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
-// TestKeepSpellings checks that a plan keeps the state's value if, and only if, the configured one means the same.
-func TestKeepSpellings(t *testing.T) {
+// TestKeep checks that a plan keeps the state's value if, and only if, the configured one means the same.
+func TestKeep(t *testing.T) {
 	const link = "https://www.googleapis.com/compute/v1/projects/p/"
 	schema := model.Schema(t.Context())
 	value := func(gce, node string) tftypes.Value {
@@ -56,7 +56,7 @@ func TestKeepSpellings(t *testing.T) {
 		}
 		req := resource.ModifyPlanRequest{State: tfsdk.State{Schema: schema, Raw: with(tc.was)}, Plan: tfsdk.Plan{Schema: schema, Raw: with(tc.now)}}
 		resp := &resource.ModifyPlanResponse{Plan: req.Plan}
-		keepSpellings(t.Context(), &req, resp)
+		Keep(t.Context(), &req, resp)
 		want := with(tc.now)
 		if tc.same {
 			want = with(tc.was)

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package pool
 
 import (
 	"context"
@@ -17,11 +17,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // A pool whose creation has failed stays in the state, so that every plan shows its machines, even if its block is removed.
-// Terraform then taints it, and calls the next apply a replacement. As in failed.go, the plan of the replacement tells Delete
+// Terraform then taints it, and calls the next apply a replacement. As for a cluster, the plan of the replacement tells Delete
 // what the new configuration has, and Delete keeps those nodes for Create.
 //
 // The state marks a failed creation by a null in unready_nodes, because Delete does not receive the old private state then.
@@ -42,26 +43,26 @@ func planSuccessor(ctx context.Context, given tfsdk.Config, resp *resource.Modif
 	resp.Diagnostics.Append(given.GetAttribute(ctx, path.Root("nodes"), &nodes)...)
 	c := model.PoolOf(given.Raw)
 	next := successor{ClusterID: c.ClusterID, Name: c.Name, Nodes: slices.Sorted(maps.Keys(nodes.Elements()))}
-	store(ctx, resp.Private, successorKey, next, &resp.Diagnostics)
+	private.Store(ctx, resp.Private, successorKey, next, &resp.Diagnostics)
 }
 
 // takeSuccessor returns what planSuccessor has recorded, or the zero value. It removes it from the private state, which Terraform
 // saves after an error and would pass to a later destroy.
-func takeSuccessor(ctx context.Context, from private, ds *diag.Diagnostics) successor {
-	next, ok := load[successor](ctx, from, successorKey, ds)
+func takeSuccessor(ctx context.Context, from private.State, ds *diag.Diagnostics) successor {
+	next, ok := private.Load[successor](ctx, from, successorKey, ds)
 	if ok {
 		ds.Append(from.SetKey(ctx, successorKey, nil)...)
 	}
 	return next
 }
 
-// markPoolFailed records a failed creation in a state.
-func markPoolFailed(ctx context.Context, state *tfsdk.State, ds *diag.Diagnostics) {
+// markFailed records a failed creation in a state.
+func markFailed(ctx context.Context, state *tfsdk.State, ds *diag.Diagnostics) {
 	ds.Append(state.SetAttribute(ctx, path.Root("unready_nodes"), types.ListNull(types.StringType))...)
 }
 
-// poolCreationFailed reports whether a state records a failed creation.
-func poolCreationFailed(ctx context.Context, state tfsdk.State, ds *diag.Diagnostics) bool {
+// creationFailed reports whether a state records a failed creation.
+func creationFailed(ctx context.Context, state tfsdk.State, ds *diag.Diagnostics) bool {
 	var unready types.List
 	ds.Append(state.GetAttribute(ctx, path.Root("unready_nodes"), &unready)...)
 	return unready.IsNull()

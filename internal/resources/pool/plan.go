@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package pool
 
 import (
 	"context"
@@ -20,17 +20,18 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/omitted"
 	claims "github.com/holdfastdb/terraform-provider-holdfast/internal/resources/ownership"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // ModifyPlan implements resource.ResourceWithModifyPlan.
-func (r *Pool) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	if r.shared.env == nil {
+func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	if r.env == nil {
 		return
 	}
 	r.plan(ctx, req, resp)
 	if !resp.Diagnostics.HasError() {
-		r.shared.env.EnterIntent(ctx, req, resp, poolIntent(model.PoolOf(req.State.Raw), model.PoolOf(req.Config.Raw)))
+		r.env.EnterIntent(ctx, req, resp, poolIntent(model.PoolOf(req.State.Raw), model.PoolOf(req.Config.Raw)))
 	}
 }
 
@@ -52,9 +53,9 @@ func poolIntent(was, is config.Pool) claims.Intent {
 }
 
 // plan plans the steps of a pool. While a value is unknown, so are they.
-func (r *Pool) plan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+func (r *Resource) plan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	ds := &resp.Diagnostics
-	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
+	rec, _ := private.Load[record](ctx, req.Private, private.BaselineKey, ds)
 	c := model.PoolOf(req.Config.Raw)
 	was := model.PoolOf(req.State.Raw)
 	isNew := c.ClusterID != was.ClusterID || c.Name != was.Name // also true of a destroy, and of the second plan of a replacement
@@ -68,7 +69,7 @@ func (r *Pool) plan(ctx context.Context, req resource.ModifyPlanRequest, resp *r
 		planSuccessor(ctx, req.Config, resp)
 	}
 	ds.Append(omitted.Warnings(req.Plan.Raw, req.State.Raw)...)
-	r.shared.pinHostKeys(ctx, req.Private, ds)
+	r.env.PinHostKeys(ctx, req.Private, ds)
 	known := model.KnownPool(req.Config.Raw, req.State.Raw)
 	if taken := r.checkJoining(ctx, known, was, rec); taken != nil {
 		ds.Append(diags.Error(*taken))
@@ -78,7 +79,7 @@ func (r *Pool) plan(ctx context.Context, req resource.ModifyPlanRequest, resp *r
 		if !isNew && !req.Plan.Raw.Equal(req.State.Raw) {
 			ds.AddWarning("The steps of the pool are not known yet", "Its configuration depends on values that the apply determines. "+
 				"If they require it, nodes are restarted, replaced or removed.\n\nTo review the steps, first apply the other resources with -target.")
-			warn(r.knownDestruction(ctx, known, was, rec), ds)
+			diags.Warn(r.knownDestruction(ctx, known, was, rec), ds)
 		}
 		return
 	}
@@ -89,18 +90,18 @@ func (r *Pool) plan(ctx context.Context, req resource.ModifyPlanRequest, resp *r
 	}
 	if isNew {
 		ops := plan.ForNew(want)
-		planPoolApply(ctx, ops, listOf(ctx, ops.Summary(), ds), resp)
+		planApply(ctx, ops, model.ListOf(ctx, ops.Summary(), ds), resp)
 		return
 	}
 	old, _ := was.Spec() // it was validated before it was stored
 	u := plan.Update{ID: c.ClusterID, Old: rec.Parent.Complete(old), Want: rec.Parent.Complete(want), Recorded: &rec.Baseline,
 		SecretsChanged: c.SecretsVersion != was.SecretsVersion, SecretsOwed: rec.SecretsOwed}
-	r.planUpdate(ctx, u, rec.Strays, poolCreationFailed(ctx, req.State, ds) || !req.Plan.Raw.Equal(req.State.Raw), resp)
+	r.planUpdate(ctx, u, rec.Strays, creationFailed(ctx, req.State, ds) || !req.Plan.Raw.Equal(req.State.Raw), resp)
 }
 
 // checkJoining refuses the nodes of another pool, which might delete them in the same apply. What cannot be observed now is
 // left to the apply.
-func (r *Pool) checkJoining(ctx context.Context, known, was config.Pool, rec poolRecord) *problem.Error {
+func (r *Resource) checkJoining(ctx context.Context, known, was config.Pool, rec record) *problem.Error {
 	if known.ClusterID == "" || known.Name == "" {
 		return nil
 	}
@@ -111,7 +112,7 @@ func (r *Pool) checkJoining(ctx context.Context, known, was config.Pool, rec poo
 			_, had := was.Nodes[name]
 			return had
 		})
-		if p, err := r.shared.env.Open(want.Location); err == nil {
+		if p, err := r.env.Open(want.Location); err == nil {
 			owners, _ = run.OwnersOf(ctx, p, known.ClusterID, joining)
 		}
 	}
@@ -119,7 +120,7 @@ func (r *Pool) checkJoining(ctx context.Context, known, was config.Pool, rec poo
 }
 
 // knownDestruction warns of the removals and replacements that follow from the known values of a configuration.
-func (r *Pool) knownDestruction(ctx context.Context, known, was config.Pool, rec poolRecord) []problem.Error {
+func (r *Resource) knownDestruction(ctx context.Context, known, was config.Pool, rec record) []problem.Error {
 	old, _ := was.Spec() // it was validated before it was stored
 	want, err := known.Spec()
 	if err != nil {
@@ -134,7 +135,7 @@ func (r *Pool) knownDestruction(ctx context.Context, known, was config.Pool, rec
 	}
 	var seen plan.Observation
 	if len(plan.Reconfigured(u.Old, u.Want)) > 0 {
-		if p, err := r.shared.open(u.Want); err == nil { // the second plan reports an error
+		if p, err := r.env.OpenCluster(u.Want); err == nil { // the second plan reports an error
 			run.ObservePlatform(ctx, p, u.Want.Platform(u.ID, "", nil), &seen)
 		}
 	}
@@ -147,22 +148,22 @@ func (r *Pool) knownDestruction(ctx context.Context, known, was config.Pool, rec
 }
 
 // planUpdate plans an existing pool. edited is set if its configuration has changed.
-func (r *Pool) planUpdate(ctx context.Context, u plan.Update, strays []string, edited bool, resp *resource.ModifyPlanResponse) {
+func (r *Resource) planUpdate(ctx context.Context, u plan.Update, strays []string, edited bool, resp *resource.ModifyPlanResponse) {
 	ds := &resp.Diagnostics
 	var seen plan.Observation
 	if len(plan.Reconfigured(u.Old, u.Want)) > 0 {
-		p, err := r.shared.open(u.Want)
+		p, err := r.env.OpenCluster(u.Want)
 		if err != nil {
 			ds.Append(diags.Error(problem.From("The pool's machines cannot be reached", err, "")))
 			return
 		}
 		run.ObservePlatform(ctx, p, u.Want.Platform(u.ID, "", nil), &seen)
 	}
-	report(u.CheckPlatform(seen), ds)
-	report(plan.Findings{Errors: plan.PoolRefusals(u.Old, u.Want)}, ds)
+	diags.Report(u.CheckPlatform(seen), ds)
+	diags.Report(plan.Findings{Errors: plan.PoolRefusals(u.Old, u.Want)}, ds)
 	removals := plan.RemoveStrays(u.Want, strays)
 	changes := edited || len(removals) > 0 || len(u.SecretsOwed) > 0 || len(plan.For(u.ID, u.Old, u.Want, *u.Recorded)) > 0
-	upgrade, follows := r.shared.env.Changes.Of(u.ID)
+	upgrade, follows := r.env.Changes.Of(u.ID)
 	if ds.HasError() || (!changes && !follows) {
 		return
 	}
@@ -173,18 +174,18 @@ func (r *Pool) planUpdate(ctx context.Context, u plan.Update, strays []string, e
 	// The steps that follow from the cluster's plan are not listed, because its second plan may differ from the first.
 	shown := types.ListUnknown(types.StringType)
 	if changes {
-		shown = listOf(ctx, append(u.Operations(seen), removals...).Summary(), ds)
+		shown = model.ListOf(ctx, append(u.Operations(seen), removals...).Summary(), ds)
 	}
 	if upgrade.Sum != "" {
 		u.Recorded.Binary = upgrade.Sum
 		u.Recorded.BinaryVersion = upgrade.Version
 	}
 	ops := append(u.Operations(seen), removals...)
-	planPoolApply(ctx, ops, shown, resp)
-	if !r.shared.env.Refreshed(poolID(u.ID, u.Want.Pool.Name)) { // Terraform would print the second plan's warnings after the work
+	planApply(ctx, ops, shown, resp)
+	if !r.env.Refreshed(poolID(u.ID, u.Want.Pool.Name)) { // Terraform would print the second plan's warnings after the work
 		return
 	}
-	warn(ops.Warnings(u.Want), ds)
+	diags.Warn(ops.Warnings(u.Want), ds)
 	if len(removals) > 0 {
 		ds.Append(diags.Warning(plan.StrayNotice(removals.Nodes(), "The apply removes them. To keep one, add it to nodes.")))
 	}
@@ -196,12 +197,12 @@ func (r *Pool) planUpdate(ctx context.Context, u plan.Update, strays []string, e
 // poolID identifies a pool among the clusters and pools of a configuration.
 func poolID(clusterID, name string) string { return clusterID + "/" + name }
 
-// planPoolApply makes Terraform apply a pool, with the approved operations.
-func planPoolApply(ctx context.Context, ops plan.Operations, shown types.List, resp *resource.ModifyPlanResponse) {
+// planApply makes Terraform apply a pool, with the approved operations.
+func planApply(ctx context.Context, ops plan.Operations, shown types.List, resp *resource.ModifyPlanResponse) {
 	ds := &resp.Diagnostics
 	ds.Append(resp.Plan.SetAttribute(ctx, path.Root("planned_operations"), shown)...)
 	ds.Append(resp.Plan.SetAttribute(ctx, path.Root("unready_nodes"), types.ListUnknown(types.StringType))...)
-	store(ctx, resp.Private, approvedKey, ops, ds)
+	private.Store(ctx, resp.Private, private.ApprovedKey, ops, ds)
 }
 
 func followNotice(upgrade plan.Build) problem.Error {
@@ -212,22 +213,4 @@ func followNotice(upgrade plan.Build) problem.Error {
 		p.Why += ". They also get any new binary, and their engines then restart in batches"
 	}
 	return p
-}
-
-// unknownBuild stands for a binary that is not known until the apply.
-var unknownBuild = plan.Build{Version: "unknown"}
-
-// notifyPools lets the pools of a cluster follow its planned operations.
-func (r *Resource) notifyPools(u plan.Update, ops plan.Operations, seen plan.Observation) {
-	if !u.ConcernsPools(ops) {
-		return
-	}
-	var upgrade plan.Build
-	if len(ops.Of(plan.KindUpgrade)) > 0 {
-		upgrade = plan.Build{Sum: seen.Binary, Version: seen.BinaryVersion}
-	}
-	if u.BinaryUnknown() {
-		upgrade = unknownBuild
-	}
-	r.env.Changes.Add(u.ID, upgrade)
 }

@@ -1,9 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+// Package effective converts what a node reports to an element of the attribute "effective", and predicts that element for a
+// plan.
+package effective
 
 import (
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -15,24 +18,26 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
 )
 
+// Values of Node.Agent, and the value of Node.Engine for an agent that has never responded.
 const (
-	agentRunning     = "running"
-	agentUnreachable = "unreachable"
-	engineUnknown    = "unknown"
+	AgentRunning     = "running"
+	AgentUnreachable = "unreachable"
+	EngineUnknown    = "unknown"
 )
 
-// effectiveNode is the observed state of a node, expressed with the configuration's attribute names.
-type effectiveNode struct {
+// Node is the observed state of a node, expressed with the configuration's attribute names.
+type Node struct {
 	Agent           string              `tfsdk:"agent"`
 	AgentVersion    types.String        `tfsdk:"agent_version"`
 	Engine          string              `tfsdk:"engine"`
-	RaftLogStore    effectiveLog        `tfsdk:"raft_logstore"`
-	WALFailover     effectiveMode       `tfsdk:"wal_failover"`
-	Stores          []effectiveStore    `tfsdk:"stores"`
-	SideDisk        *effectiveStore     `tfsdk:"side_disk"`
+	RaftLogStore    Log                 `tfsdk:"raft_logstore"`
+	WALFailover     Mode                `tfsdk:"wal_failover"`
+	Stores          []Store             `tfsdk:"stores"`
+	SideDisk        *Store              `tfsdk:"side_disk"`
 	SpecDifferences []string            `tfsdk:"spec_differences"`
 	RestartRequired []string            `tfsdk:"restart_required"`
 	Pending         []string            `tfsdk:"pending"`
@@ -40,7 +45,7 @@ type effectiveNode struct {
 }
 
 // known returns the facts about the node that a plan depends on.
-func (n effectiveNode) known() plan.Known {
+func (n Node) known() plan.Known {
 	k := plan.Known{Running: plan.EngineHasProcess(n.Engine), Backend: n.RaftLogStore.Backend}
 	for _, s := range n.Stores {
 		k.Stores = append(k.Stores, s.directory())
@@ -51,22 +56,23 @@ func (n effectiveNode) known() plan.Known {
 	return k
 }
 
-// createdNodes reports for each node whether it has been created.
-func createdNodes(d spec.Cluster, nodes map[string]effectiveNode) map[string]bool {
+// Created reports for each node whether it has been created.
+func Created(d spec.Cluster, nodes map[string]Node) map[string]bool {
 	all := map[string]bool{}
 	for name, n := range nodes {
-		all[name] = n.created(d.Nodes[name].Client)
+		all[name] = n.Created(d.Nodes[name].Client)
 	}
 	return all
 }
 
-// created reports whether the node has been created: a server was observed with its stores, or a client's agent has
+// Created reports whether the node has been created: a server was observed with its stores, or a client's agent has
 // responded.
-func (n effectiveNode) created(client bool) bool {
+func (n Node) Created(client bool) bool {
 	return len(n.Stores) > 0 || client && !n.AgentVersion.IsNull()
 }
 
-func knownOf(nodes map[string]effectiveNode) map[string]plan.Known {
+// Known returns the facts about each node that a plan depends on.
+func Known(nodes map[string]Node) map[string]plan.Known {
 	all := map[string]plan.Known{}
 	for name, n := range nodes {
 		all[name] = n.known()
@@ -74,7 +80,8 @@ func knownOf(nodes map[string]effectiveNode) map[string]plan.Known {
 	return all
 }
 
-type effectiveLog struct {
+// Log is the log store that a node runs with.
+type Log struct {
 	Backend           string                `tfsdk:"backend"`
 	ConfiguredBackend string                `tfsdk:"configured_backend"`
 	DisableLogCache   bool                  `tfsdk:"disable_log_cache"`
@@ -83,50 +90,50 @@ type effectiveLog struct {
 	WAL               agentapi.WAL          `tfsdk:"wal"`
 }
 
-// effectiveMode is where the node's logs fail over to. It omits whether a side disk is armed, healthy or in use,
+// Mode is where the node's logs fail over to. It omits whether a side disk is armed, healthy or in use,
 // because that changes during a stall. The data sources report those values.
-type effectiveMode struct {
+type Mode struct {
 	Mode  string   `tfsdk:"mode"`
 	Sides []string `tfsdk:"sides"`
 }
 
-// effectiveStore is the directory of a store or of the side disk. Its device and size are unknown in a plan that
+// Store is the directory of a store or of the side disk. Its device and size are unknown in a plan that
 // changes disks.
-type effectiveStore struct {
+type Store struct {
 	Path      string       `tfsdk:"path"`
 	Device    types.String `tfsdk:"device"`
 	SizeBytes types.Int64  `tfsdk:"size_bytes"`
 }
 
-func storeOf(s agentapi.StoreStatus) effectiveStore {
-	return effectiveStore{Path: s.Path, Device: types.StringValue(s.Device), SizeBytes: types.Int64Value(s.SizeBytes)}
+func storeOf(s agentapi.StoreStatus) Store {
+	return Store{Path: s.Path, Device: types.StringValue(s.Device), SizeBytes: types.Int64Value(s.SizeBytes)}
 }
 
-func (s effectiveStore) directory() platform.Directory {
+func (s Store) directory() platform.Directory {
 	return platform.Directory{Path: s.Path, Device: s.Device.ValueString()}
 }
 
-// observed converts an agent's status to an effectiveNode. want is the spec that the configuration implies, or nil if
+// Observed converts an agent's status to a Node. want is the spec that the configuration implies, or nil if
 // that is unknown. An unreachable node keeps its values from last, and a node that does not report its pending
 // operations keeps the previous ones.
-func observed(n observe.Node, pending observe.Pending, want *agentapi.Spec, last effectiveNode) effectiveNode {
-	last.Pending = nonNil(last.Pending)
+func Observed(n observe.Node, pending observe.Pending, want *agentapi.Spec, last Node) Node {
+	last.Pending = model.NonNil(last.Pending)
 	if !n.Reachable() {
-		last.Agent = agentUnreachable
+		last.Agent = AgentUnreachable
 		if last.Engine == "" {
-			last.Engine = engineUnknown
+			last.Engine = EngineUnknown
 		}
-		last.Stores, last.WALFailover.Sides = nonNil(last.Stores), nonNil(last.WALFailover.Sides)
-		last.SpecDifferences, last.RestartRequired = nonNil(last.SpecDifferences), nonNil(last.RestartRequired)
+		last.Stores, last.WALFailover.Sides = model.NonNil(last.Stores), model.NonNil(last.WALFailover.Sides)
+		last.SpecDifferences, last.RestartRequired = model.NonNil(last.SpecDifferences), model.NonNil(last.RestartRequired)
 		return last
 	}
 	st := n.Status
-	e := effectiveNode{
-		Agent:           agentRunning,
+	e := Node{
+		Agent:           AgentRunning,
 		AgentVersion:    types.StringValue(st.Agent.Version),
 		Engine:          st.Engine.State,
-		WALFailover:     effectiveMode{Sides: []string{}},
-		Stores:          []effectiveStore{},
+		WALFailover:     Mode{Sides: []string{}},
+		Stores:          []Store{},
 		SpecDifferences: differences(st.Spec, want),
 		RestartRequired: plan.Changes(st.Engine.RestartRequired),
 		Pending:         last.Pending,
@@ -145,7 +152,7 @@ func observed(n observe.Node, pending observe.Pending, want *agentapi.Spec, last
 	if st.Spec != nil && !st.Spec.IsClient() {
 		running := runningSpec(st, want)
 		e.RaftLogStore = logOf(running.RaftLogStore)
-		e.WALFailover = effectiveMode{running.WALFailover.Mode, running.Sides()}
+		e.WALFailover = Mode{running.WALFailover.Mode, running.Sides()}
 	}
 	e.RaftLogStore.Backend = plan.BackendOnDisk(st)
 	for _, s := range st.Stores {
@@ -157,8 +164,8 @@ func observed(n observe.Node, pending observe.Pending, want *agentapi.Spec, last
 	return e
 }
 
-func logOf(s agentapi.RaftLogStore) effectiveLog {
-	return effectiveLog{ConfiguredBackend: s.Backend, DisableLogCache: s.DisableLogCache, Verification: s.Verification, BoltDB: s.BoltDB, WAL: s.WAL}
+func logOf(s agentapi.RaftLogStore) Log {
+	return Log{ConfiguredBackend: s.Backend, DisableLogCache: s.DisableLogCache, Verification: s.Verification, BoltDB: s.BoltDB, WAL: s.WAL}
 }
 
 // differences lists the differences between a node's spec and the desired one, except those that "effective" shows as
@@ -182,13 +189,13 @@ func differences(have, want *agentapi.Spec) []string {
 	return append(plan.Changes(all), unmounted...)
 }
 
-// planned returns the expected state of a node after a successful apply. Values that the configuration does not control
+// Planned returns the expected state of a node after a successful apply. Values that the configuration does not control
 // stay as observed, and values that a new agent will discover are unknown. want is the spec that the configuration
 // implies, or nil if that is unknown.
-func planned(d spec.Cluster, name string, now effectiveNode, want *agentapi.Spec) effectiveNode {
+func Planned(d spec.Cluster, name string, now Node, want *agentapi.Spec) Node {
 	p := now
-	p.Agent, p.Engine = agentRunning, agentapi.EngineRunning
-	if now.Agent != agentRunning || slices.ContainsFunc(now.Pending, plan.IsUpgrade) {
+	p.Agent, p.Engine = AgentRunning, agentapi.EngineRunning
+	if now.Agent != AgentRunning || slices.ContainsFunc(now.Pending, plan.IsUpgrade) {
 		p.AgentVersion = types.StringUnknown()
 	}
 	if d.Nodes[name].Client { // a client has no log or disks
@@ -208,7 +215,7 @@ func planned(d spec.Cluster, name string, now effectiveNode, want *agentapi.Spec
 	if want != nil {
 		p.WALFailover.Sides = after.Sides()
 		if want.SideDisk != nil {
-			side := effectiveStore{Path: want.SideDisk.Path, Device: types.StringUnknown(), SizeBytes: types.Int64Unknown()}
+			side := Store{Path: want.SideDisk.Path, Device: types.StringUnknown(), SizeBytes: types.Int64Unknown()}
 			if now.SideDisk != nil {
 				side.Device, side.SizeBytes = now.SideDisk.Device, now.SideDisk.SizeBytes
 			}
@@ -218,23 +225,39 @@ func planned(d spec.Cluster, name string, now effectiveNode, want *agentapi.Spec
 	if slices.ContainsFunc(now.Pending, func(line string) bool {
 		return strings.HasPrefix(line, agentapi.PartDisks+":") || strings.HasPrefix(line, plan.LocalPrefix)
 	}) {
-		p = p.withUnknown(platform.AllDiskValues)
+		p = p.WithUnknown(platform.AllDiskValues)
 	}
 	p.SpecDifferences, p.RestartRequired, p.Pending = []string{}, []string{}, []string{}
 	return p
 }
 
-// effectiveAfterApply returns the state to record after an apply. It is the observed state, except that informational values keep what
+// Shortfalls lists where a node differs from the result of Planned for the same arguments.
+func (n Node) Shortfalls(d spec.Cluster, name string, want *agentapi.Spec) (lines []string) {
+	p := Planned(d, name, n, want)
+	add := func(attribute string, is, shall any) {
+		if is != shall {
+			lines = append(lines, fmt.Sprintf("%s is %v, not %v", attribute, is, shall))
+		}
+	}
+	add("agent", n.Agent, p.Agent)
+	add("engine", n.Engine, p.Engine)
+	add("raft_logstore", n.RaftLogStore, p.RaftLogStore)
+	add("wal_failover.mode", n.WALFailover.Mode, p.WALFailover.Mode)
+	add("wal_failover.sides", strings.Join(n.WALFailover.Sides, ", "), strings.Join(p.WALFailover.Sides, ", "))
+	return slices.Concat(lines, n.SpecDifferences, n.RestartRequired, n.Pending)
+}
+
+// AfterApply returns the state to record after an apply. It is the observed state, except that informational values keep what
 // the plan promised, as Terraform requires. For example, a device may be renumbered when a machine is repaired, which
 // the next refresh then shows.
-func effectiveAfterApply(now, planned effectiveNode) effectiveNode {
+func AfterApply(now, planned Node) Node {
 	observed := slices.Clone(now.Stores)
 	if now.SideDisk != nil {
 		observed = append(observed, *now.SideDisk)
 	}
-	promised := func(s effectiveStore) effectiveStore {
-		was := effectiveStore{Path: s.Path, Device: types.StringValue(""), SizeBytes: types.Int64Value(0)}
-		if i := slices.IndexFunc(observed, func(o effectiveStore) bool { return o.Path == s.Path }); i >= 0 {
+	promised := func(s Store) Store {
+		was := Store{Path: s.Path, Device: types.StringValue(""), SizeBytes: types.Int64Value(0)}
+		if i := slices.IndexFunc(observed, func(o Store) bool { return o.Path == s.Path }); i >= 0 {
 			was = observed[i]
 		}
 		if s.Device.IsUnknown() {
@@ -245,7 +268,7 @@ func effectiveAfterApply(now, planned effectiveNode) effectiveNode {
 		}
 		return s
 	}
-	now.Stores = []effectiveStore{}
+	now.Stores = []Store{}
 	for _, s := range planned.Stores {
 		now.Stores = append(now.Stores, promised(s))
 	}
@@ -260,13 +283,6 @@ func effectiveAfterApply(now, planned effectiveNode) effectiveNode {
 		now.AgentVersion = planned.AgentVersion
 	}
 	return now
-}
-
-func nonNil[T any](s []T) []T {
-	if s == nil {
-		return []T{}
-	}
-	return s
 }
 
 // runningSpec returns the agent's spec, updated with the values that the engine actually runs with. An attribute in which
@@ -309,8 +325,8 @@ func setRunning(s *agentapi.Spec, attribute, value string) {
 	}
 }
 
-// platformLines formats a platform's steps as lines of the "pending" attribute.
-func platformLines(l spec.Location, steps []platform.Step) []string {
+// PlatformLines formats a platform's steps as lines of the "pending" attribute.
+func PlatformLines(l spec.Location, steps []platform.Step) []string {
 	all := []string{}
 	for _, s := range steps {
 		all = append(all, plan.PlatformPrefix(l)+s.Text)
@@ -318,9 +334,9 @@ func platformLines(l spec.Location, steps []platform.Step) []string {
 	return all
 }
 
-// withPlatformSteps returns n with its pending platform steps replaced by the given ones. Platform steps come before the
+// WithPlatformSteps returns n with its pending platform steps replaced by the given ones. Platform steps come before the
 // agent's operations.
-func (n effectiveNode) withPlatformSteps(would []string) effectiveNode {
+func (n Node) WithPlatformSteps(would []string) Node {
 	own := slices.DeleteFunc(slices.Clone(n.Pending), func(l string) bool {
 		return strings.HasPrefix(l, plan.CloudPrefix) || strings.HasPrefix(l, plan.LocalPrefix) || l == platform.RebootStep
 	})
@@ -328,9 +344,9 @@ func (n effectiveNode) withPlatformSteps(would []string) effectiveNode {
 	return n
 }
 
-// upgraded returns n with a pending upgrade if the SHA-256 sum of the node's binary differs from the parameter program. An
+// Upgraded returns n with a pending upgrade if the SHA-256 sum of the node's binary differs from the parameter program. An
 // unreachable node is returned unchanged.
-func (n effectiveNode) upgraded(now observe.Node, program plan.Build) effectiveNode {
+func (n Node) Upgraded(now observe.Node, program plan.Build) Node {
 	if !now.Reachable() {
 		return n
 	}
@@ -338,6 +354,6 @@ func (n effectiveNode) upgraded(now observe.Node, program plan.Build) effectiveN
 	if line := plan.Upgrade(now.Status, program.Sum, program.Version); line != "" {
 		n.Pending = append([]string{line}, n.Pending...)
 	}
-	n.Pending = nonNil(n.Pending)
+	n.Pending = model.NonNil(n.Pending)
 	return n
 }

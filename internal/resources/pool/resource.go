@@ -1,7 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+// Package pool implements the resource holdfast_client_pool: client nodes that follow a cluster, and are rolled out in batches.
+// Its schema is in package cluster/model, and package internal/cluster/run performs the work.
+package pool
 
 import (
 	"cmp"
@@ -23,25 +25,25 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Pool is the resource holdfast_client_pool.
-type Pool struct {
-	// shared opens platforms and pins host keys, as for a cluster.
-	shared Resource
-}
+// Resource is the resource holdfast_client_pool.
+type Resource struct{ env *env.Env }
 
 var (
-	_ resource.ResourceWithConfigure      = (*Pool)(nil)
-	_ resource.ResourceWithModifyPlan     = (*Pool)(nil)
-	_ resource.ResourceWithValidateConfig = (*Pool)(nil)
-	_ resource.ResourceWithImportState    = (*Pool)(nil)
+	_ resource.ResourceWithConfigure      = (*Resource)(nil)
+	_ resource.ResourceWithModifyPlan     = (*Resource)(nil)
+	_ resource.ResourceWithValidateConfig = (*Resource)(nil)
+	_ resource.ResourceWithImportState    = (*Resource)(nil)
 )
 
-// poolRecord is the last observation of a pool and its cluster. Like record, it makes both of Terraform's plans agree.
-type poolRecord struct {
+// record is the last observation of a pool and its cluster. As with a cluster, it makes both of Terraform's plans agree.
+type record struct {
 	plan.Baseline
 
 	Parent plan.Parent `json:"parent"`
@@ -55,47 +57,47 @@ type poolRecord struct {
 }
 
 // oweSecrets records which of the nodes that an apply has left unfinished may lack the current provisioning secrets.
-func (rec *poolRecord) oweSecrets(unfinished []string, changed bool) {
+func (rec *record) oweSecrets(unfinished []string, changed bool) {
 	rec.SecretsOwed = slices.DeleteFunc(slices.Clone(unfinished), func(name string) bool { return !changed && !slices.Contains(rec.SecretsOwed, name) })
 }
 
-// NewPool returns the resource.
-func NewPool() resource.Resource { return &Pool{} }
+// New returns the resource.
+func New() resource.Resource { return &Resource{} }
 
 // Metadata implements resource.Resource.
-func (r *Pool) Metadata(_ context.Context, req resource.MetadataRequest, resp *resource.MetadataResponse) {
+func (r *Resource) Metadata(_ context.Context, req resource.MetadataRequest, resp *resource.MetadataResponse) {
 	resp.TypeName = req.ProviderTypeName + "_client_pool"
 }
 
 // Configure implements resource.ResourceWithConfigure.
-func (r *Pool) Configure(ctx context.Context, req resource.ConfigureRequest, resp *resource.ConfigureResponse) {
-	r.shared.Configure(ctx, req, resp)
+func (r *Resource) Configure(_ context.Context, req resource.ConfigureRequest, resp *resource.ConfigureResponse) {
+	r.env = env.Of(req.ProviderData, &resp.Diagnostics)
 }
 
 // Schema implements resource.Resource.
-func (r *Pool) Schema(ctx context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
+func (r *Resource) Schema(ctx context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
 	resp.Schema = model.PoolSchema(ctx)
 }
 
 // ValidateConfig implements resource.ResourceWithValidateConfig.
-func (r *Pool) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
+func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
 	resp.Diagnostics.Append(model.ValidatePool(ctx, req.Config)...)
 }
 
 // Read implements resource.Resource. A pool stays in the state even without its cluster, because its machines may remain.
-func (r *Pool) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
-	retryRead(ctx, req, resp, r.read)
+func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
+	env.RetryRead(ctx, req, resp, r.read)
 }
 
 // read is one attempt of Read.
-func (r *Pool) read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
+func (r *Resource) read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
 	ds := &resp.Diagnostics
-	r.shared.pinHostKeys(ctx, req.Private, ds)
+	r.env.PinHostKeys(ctx, req.Private, ds)
 	c := model.PoolOf(req.State.Raw)
-	r.shared.env.MarkRefreshed(poolID(c.ClusterID, c.Name))
-	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
+	r.env.MarkRefreshed(poolID(c.ClusterID, c.Name))
+	rec, _ := private.Load[record](ctx, req.Private, private.BaselineKey, ds)
 	unobserved := func(what string, err error) {
-		ds.Append(r.shared.env.FailedRefresh(problem.From(what, err, "The last known state is shown.")))
+		ds.Append(r.env.FailedRefresh(problem.From(what, err, "The last known state is shown.")))
 	}
 	servers, err := r.servers(ctx, c, rec)
 	if err != nil {
@@ -107,27 +109,27 @@ func (r *Pool) read(ctx context.Context, req resource.ReadRequest, resp *resourc
 		return
 	}
 	seen := r.record(ctx, w, &resp.State, resp.Private, ds)
-	if poolCreationFailed(ctx, req.State, ds) {
-		markPoolFailed(ctx, &resp.State, ds)
+	if creationFailed(ctx, req.State, ds) {
+		markFailed(ctx, &resp.State, ds)
 	}
 	if err := cmp.Or(seen.MachinesErr, seen.Unanswered); err != nil {
 		unobserved("The machines of the pool could not be observed", err)
 	}
-	if err := errors.Join(unobservedNodes(seen, w.Want.Names())...); err != nil && r.shared.env.ReadOnly {
+	if err := errors.Join(env.UnobservedNodes(seen, w.Want.Names())...); err != nil && r.env.ReadOnly {
 		unobserved("The refresh is incomplete", err)
 	}
 	everyone := maps.Clone(seen.Nodes)
 	maps.Copy(everyone, servers.Nodes) // whether a client node is cut off depends on them
 	verdict := everyone.Health()
 	verdict.Findings = slices.DeleteFunc(verdict.Findings, func(f health.Finding) bool { return !w.Want.Nodes[f.Node].Client })
-	warn(plan.HealthWarnings(notDrift(verdict)), ds)
-	warn(plan.AgentWarnings(seen.Pending, nil), ds)
+	diags.Warn(plan.HealthWarnings(env.NotDrift(verdict)), ds)
+	diags.Warn(plan.AgentWarnings(seen.Pending, nil), ds)
 }
 
 // servers observes the cluster of a pool. After an error, it returns the cluster as last has recorded it.
-func (r *Pool) servers(ctx context.Context, c config.Pool, last poolRecord) (run.Servers, error) {
+func (r *Resource) servers(ctx context.Context, c config.Pool, last record) (run.Servers, error) {
 	recorded := run.Servers{Parent: last.Parent}
-	found, err := r.shared.env.ReachServers(ctx, nil, types.StringValue(c.ClusterLocation), c.ClusterID)
+	found, err := r.env.ReachServers(ctx, nil, types.StringValue(c.ClusterLocation), c.ClusterID)
 	if err != nil {
 		return recorded, err
 	}
@@ -158,7 +160,7 @@ func networkOf(ctx context.Context, s run.Servers) (*plan.Network, error) {
 }
 
 // open returns the pool of a configuration, with its platform. It contacts nothing.
-func (r *Pool) open(ctx context.Context, c config.Pool, servers run.Servers) (*run.Pool, error) {
+func (r *Resource) open(ctx context.Context, c config.Pool, servers run.Servers) (*run.Pool, error) {
 	d, err := c.Spec()
 	if err != nil {
 		return nil, err
@@ -166,21 +168,21 @@ func (r *Pool) open(ctx context.Context, c config.Pool, servers run.Servers) (*r
 	w := &run.Pool{ID: c.ClusterID, Servers: servers, Want: servers.Complete(d), Dedicated: r.dedicated, Certificates: c.Certificates,
 		Secrets: spec.WithEngineSecrets(c.Secrets, c.GossipKey, c.DNSToken)}
 	w.Step = func(format string, args ...any) {
-		r.shared.env.Progress.Step(ctx, servers.Name+"/"+c.Name, format, args...)
+		r.env.Progress.Step(ctx, servers.Name+"/"+c.Name, format, args...)
 	}
-	w.Binary, _ = r.shared.env.FindBinary("") // without it, a server supplies the binary
-	w.Platform, err = r.shared.open(w.Want)
+	w.Binary, _ = r.env.FindBinary("") // without it, a server supplies the binary
+	w.Platform, err = r.env.OpenCluster(w.Want)
 	return w, err
 }
 
 // dedicated implements run.Pool.Dedicated. A Compute Engine platform is connected to the machines of its last request, so
 // concurrent requests cannot share one.
-func (r *Pool) dedicated(d spec.Cluster) (platform.Platform, func(), error) {
+func (r *Resource) dedicated(d spec.Cluster) (platform.Platform, func(), error) {
 	if d.Cloud == nil {
-		p, err := r.shared.open(d)
+		p, err := r.env.OpenCluster(d)
 		return p, func() {}, err
 	}
-	at, err := r.shared.env.GCE(d.Location.Project, d.Location.Cluster)
+	at, err := r.env.GCE(d.Location.Project, d.Location.Cluster)
 	if err != nil {
 		return nil, nil, err
 	}
@@ -189,11 +191,11 @@ func (r *Pool) dedicated(d spec.Cluster) (platform.Platform, func(), error) {
 }
 
 // record observes a pool, and stores the result in its state.
-func (r *Pool) record(ctx context.Context, w *run.Pool, state *tfsdk.State, in private, ds *diag.Diagnostics) plan.Observation {
+func (r *Resource) record(ctx context.Context, w *run.Pool, state *tfsdk.State, in private.State, ds *diag.Diagnostics) plan.Observation {
 	seen := run.ObservePool(ctx, w.Platform, w.ID, w.Want)
-	last, _ := load[poolRecord](ctx, in, recordKey, ds)
+	last, _ := private.Load[record](ctx, in, private.BaselineKey, ds)
 	parent := w.Servers.Recorded(w.Want)
-	next := poolRecord{Baseline: w.Servers.Baseline(last.Baseline, w.ID, w.Want, seen), Parent: parent, Name: w.Want.Pool.Name, SecretsOwed: last.SecretsOwed}
+	next := record{Baseline: w.Servers.Baseline(last.Baseline, w.ID, w.Want, seen), Parent: parent, Name: w.Want.Pool.Name, SecretsOwed: last.SecretsOwed}
 	strays, err := w.Strays(ctx, seen)
 	if next.Strays = strays; err != nil || seen.MachinesErr != nil && len(strays) == 0 {
 		next.Strays = last.Strays
@@ -204,10 +206,10 @@ func (r *Pool) record(ctx context.Context, w *run.Pool, state *tfsdk.State, in p
 			next.Confirmed = append(next.Confirmed, name)
 		}
 	}
-	store(ctx, in, recordKey, next, ds)
-	r.shared.saveHostKeys(ctx, w.Want.Location, in, ds)
+	private.Store(ctx, in, private.BaselineKey, next, ds)
+	r.env.SaveHostKeys(ctx, w.Want.Location, in, ds)
 	ready := seen.Nodes.Health().Ready
 	unready := slices.DeleteFunc(w.Want.Names(), func(name string) bool { return slices.Contains(ready, name) })
-	ds.Append(state.SetAttribute(ctx, path.Root("unready_nodes"), nonNil(unready))...)
+	ds.Append(state.SetAttribute(ctx, path.Root("unready_nodes"), model.NonNil(unready))...)
 	return seen
 }

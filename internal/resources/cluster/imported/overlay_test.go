@@ -1,17 +1,14 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package imported
 
 import (
-	"slices"
 	"testing"
 
-	"github.com/google/go-cmp/cmp"
 	"pgregory.net/rapid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 )
 
@@ -40,27 +37,4 @@ func TestOverlay(t *testing.T) {
 			t.Errorf("%+v is %+v over %+v", node, o, base)
 		}
 	})
-}
-
-// TestEffectiveHidesNothing checks that drift in any spec attribute appears in "effective", either as its own attribute
-// or in spec_differences.
-func TestEffectiveHidesNothing(t *testing.T) {
-	d := clustertest.ThreeNodes()
-	want, _ := d.NodeSpec("an id", "a", clustertest.Machines(d))
-	all := agentapi.Diff(nil, want)
-	var hidden []string
-	for _, c := range all {
-		if !slices.ContainsFunc(differences(&agentapi.Spec{}, want), func(line string) bool {
-			return len(line) > len(c.Attribute) && line[:len(c.Attribute)+1] == c.Attribute+":"
-		}) {
-			hidden = append(hidden, c.Attribute)
-		}
-	}
-	// These are attributes of effective. false → false is not a difference.
-	shown := []string{"raft_logstore.backend", "raft_logstore.boltdb.no_freelist_sync", "raft_logstore.disable_log_cache",
-		"raft_logstore.verification.enabled", "raft_logstore.verification.interval", "raft_logstore.wal.segment_size_mb",
-		"server.leave_on_terminate", "server.rejoin_after_leave", "server.skip_leave_on_interrupt", "wal_failover.mode"}
-	if diff := cmp.Diff(shown, hidden); diff != "" {
-		t.Error(diff)
-	}
 }

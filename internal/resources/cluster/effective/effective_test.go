@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package effective
 
 import (
 	"errors"
@@ -28,21 +28,21 @@ func TestObserved(t *testing.T) {
 		change func(*agentapi.Status)
 		// pending holds the operations that the agents report.
 		pending observe.Pending
-		differ  func(*effectiveNode) // turns the planned state into the expected observation
+		differ  func(*Node) // turns the planned state into the expected observation
 	}{
 		"no drift": {},
 		"an engine that was stopped": {
 			change: func(s *agentapi.Status) { s.Engine.State = agentapi.EngineStopped },
-			differ: func(e *effectiveNode) { e.Engine = "stopped" },
+			differ: func(e *Node) { e.Engine = "stopped" },
 		},
 		"drift with its own attribute": {
 			change: func(s *agentapi.Status) {
 				s.Spec.RaftLogStore.Verification.Interval = "60s"
 				s.Spec.WALFailover.Mode = spec.SideDisk
 			},
-			differ: func(e *effectiveNode) {
+			differ: func(e *Node) {
 				e.RaftLogStore.Verification.Interval = "60s"
-				e.WALFailover = effectiveMode{spec.SideDisk, []string{"/n/b/side"}}
+				e.WALFailover = Mode{spec.SideDisk, []string{"/n/b/side"}}
 			},
 		},
 		"a moved side disk": {
@@ -50,7 +50,7 @@ func TestObserved(t *testing.T) {
 			change: func(s *agentapi.Status) {
 				s.Spec.SideDisk.Path, s.Side.Path = "/elsewhere", "/elsewhere"
 			},
-			differ: func(e *effectiveNode) {
+			differ: func(e *Node) {
 				e.WALFailover.Sides, e.SideDisk = []string{"/elsewhere"}, new(storeOf(agentapi.StoreStatus{Path: "/elsewhere", Device: "/dev/sideb", SizeBytes: 1}))
 				e.SpecDifferences = []string{"side_disk.path: /elsewhere → /n/b/side"}
 			},
@@ -65,7 +65,7 @@ func TestObserved(t *testing.T) {
 		},
 		"an enlarged disk": {
 			pending: observe.Pending{"b": {Operations: []agentapi.Operation{{Part: "disks", Text: "grow the ext4 of /dev/sdb from 10G to 12G"}}}},
-			differ: func(e *effectiveNode) {
+			differ: func(e *Node) {
 				e.Pending = []string{"disks: grow the ext4 of /dev/sdb from 10G to 12G"}
 			},
 		},
@@ -73,23 +73,23 @@ func TestObserved(t *testing.T) {
 			change: func(s *agentapi.Status) {
 				s.Spec.Log.Level, s.Spec.Ports.HTTP, s.Spec.SideDisk = "trace", 8501, nil
 			},
-			differ: func(e *effectiveNode) {
+			differ: func(e *Node) {
 				e.SpecDifferences = []string{"log.level: trace → info", "ports.http: 8501 → 8500",
 					"side_disk.device: (nothing) → /dev/sideb", "side_disk.path: (nothing) → /n/b/side"}
 			},
 		},
 		"a spec that was never sent": {
 			change: func(s *agentapi.Status) { s.Spec, s.Stores, s.Engine.State = nil, nil, agentapi.EngineNone },
-			differ: func(e *effectiveNode) {
-				e.Engine, e.SpecDifferences, e.Stores = "none", []string{"the agent has no spec"}, []effectiveStore{}
-				e.RaftLogStore, e.WALFailover = effectiveLog{}, effectiveMode{Sides: []string{}}
+			differ: func(e *Node) {
+				e.Engine, e.SpecDifferences, e.Stores = "none", []string{"the agent has no spec"}, []Store{}
+				e.RaftLogStore, e.WALFailover = Log{}, Mode{Sides: []string{}}
 			},
 		},
 		"an engine that needs a restart": {
 			change: func(s *agentapi.Status) {
 				s.Engine.RestartRequired = []agentapi.Change{{Attribute: "raft_logstore.verification.interval", From: "60s", To: "5m"}}
 			},
-			differ: func(e *effectiveNode) {
+			differ: func(e *Node) {
 				e.RestartRequired = []string{"raft_logstore.verification.interval: 60s → 5m"}
 				e.RaftLogStore.Verification.Interval = "60s"
 			},
@@ -102,11 +102,11 @@ func TestObserved(t *testing.T) {
 			}
 			st := clustertest.ConvergedStatus(t, d, "b")
 			want := clustertest.Specs(d)["b"]
-			expected := planned(d, "b", observed(observe.Node{Name: "b", Status: clustertest.ConvergedStatus(t, d, "b")}, nil, want, effectiveNode{}), want)
+			expected := Planned(d, "b", Observed(observe.Node{Name: "b", Status: clustertest.ConvergedStatus(t, d, "b")}, nil, want, Node{}), want)
 			if tc.change != nil {
 				tc.change(&st)
 			}
-			got := observed(observe.Node{Name: "b", Status: st}, tc.pending, want, effectiveNode{})
+			got := Observed(observe.Node{Name: "b", Status: st}, tc.pending, want, Node{})
 			if tc.differ != nil {
 				tc.differ(&expected)
 			}
@@ -114,7 +114,7 @@ func TestObserved(t *testing.T) {
 				t.Error(diff)
 			}
 			// An apply reports a shortfall exactly when the node differs from the plan.
-			short := observation{effective: map[string]effectiveNode{"a": asWanted(d)["a"], "b": got, "c": asWanted(d)["c"]}, specs: clustertest.Specs(d)}.shortfalls(d)
+			short := got.Shortfalls(d, "b", want)
 			if (len(short) > 0) != (tc.differ != nil) {
 				t.Errorf("not reached: %v", short)
 			}
@@ -127,21 +127,21 @@ func TestObserved(t *testing.T) {
 func TestUnresponsiveNode(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	silent := observe.Node{Name: "a", Err: errors.New("nobody there")}
-	last := asWanted(d)["a"]
+	last := converged(t, d, "a")
 	last.SpecDifferences = []string{"log.level: trace → info"}
 
-	got := observed(silent, nil, nil, last)
+	got := Observed(silent, nil, nil, last)
 	want := last
-	want.Agent = agentUnreachable
+	want.Agent = AgentUnreachable
 	if diff := cmp.Diff(want, got); diff != "" {
 		t.Error(diff)
 	}
-	p := planned(d, "a", got, clustertest.Specs(d)["a"])
-	if p.Agent != agentRunning || p.Engine != agentapi.EngineRunning || !p.AgentVersion.IsUnknown() || len(p.SpecDifferences) > 0 {
+	p := Planned(d, "a", got, clustertest.Specs(d)["a"])
+	if p.Agent != AgentRunning || p.Engine != agentapi.EngineRunning || !p.AgentVersion.IsUnknown() || len(p.SpecDifferences) > 0 {
 		t.Errorf("planned: %+v", p)
 	}
 
-	if got := observed(silent, nil, nil, effectiveNode{}); got.Engine != engineUnknown || got.Stores == nil || got.SpecDifferences == nil || got.RestartRequired == nil || got.Pending == nil {
+	if got := Observed(silent, nil, nil, Node{}); got.Engine != EngineUnknown || got.Stores == nil || got.SpecDifferences == nil || got.RestartRequired == nil || got.Pending == nil {
 		t.Errorf("node that was never observed: %+v", got)
 	}
 }
@@ -150,43 +150,49 @@ func TestUnresponsiveNode(t *testing.T) {
 // fills them in. Other pending operations leave them known.
 func TestPendingDisks(t *testing.T) {
 	d := clustertest.ThreeNodes()
-	now := asWanted(d)["a"]
+	now := converged(t, d, "a")
 	now.Pending = []string{"services: write the unit holdfast-engine.service"}
-	p := planned(d, "a", now, clustertest.Specs(d)["a"])
+	p := Planned(d, "a", now, clustertest.Specs(d)["a"])
 	if len(p.Pending) != 0 || p.Stores[0] != now.Stores[0] || *p.SideDisk != *now.SideDisk {
 		t.Errorf("planned: %+v", p)
 	}
 	now.Pending = append(now.Pending, "disks: grow the ext4 of /dev/sdb from 10G to 12G")
-	p = planned(d, "a", now, clustertest.Specs(d)["a"])
+	p = Planned(d, "a", now, clustertest.Specs(d)["a"])
 	for _, s := range append(slices.Clone(p.Stores), *p.SideDisk) {
 		if !s.SizeBytes.IsUnknown() || !s.Device.IsUnknown() || s.Path == "" {
 			t.Errorf("planned: %+v", s)
 		}
 	}
-	after := asWanted(d)["a"]
-	after.Stores = []effectiveStore{onDisk(after.Stores[0].Path, "/dev/sdc", 12)}
-	if got := effectiveAfterApply(after, p); got.Stores[0] != after.Stores[0] || *got.SideDisk != *after.SideDisk {
+	after := converged(t, d, "a")
+	after.Stores = []Store{onDisk(after.Stores[0].Path, "/dev/sdc", 12)}
+	if got := AfterApply(after, p); got.Stores[0] != after.Stores[0] || *got.SideDisk != *after.SideDisk {
 		t.Errorf("after the apply: %+v", got)
 	}
 	// A node that does not report its pending operations keeps the previous ones.
-	if got := observed(observe.Node{Name: "a", Status: clustertest.ConvergedStatus(t, d, "a")}, observe.Pending{}, clustertest.Specs(d)["a"], now); len(got.Pending) != 2 {
+	if got := Observed(observe.Node{Name: "a", Status: clustertest.ConvergedStatus(t, d, "a")}, observe.Pending{}, clustertest.Specs(d)["a"], now); len(got.Pending) != 2 {
 		t.Errorf("node that reports no pending operations: %v", got.Pending)
 	}
 }
 
-func onDisk(path, device string, size int64) effectiveStore {
+// converged returns the state of a node after a successful apply.
+func converged(t *testing.T, d spec.Cluster, name string) Node {
+	t.Helper()
+	return Observed(observe.Node{Name: name, Status: clustertest.ConvergedStatus(t, d, name)}, nil, clustertest.Specs(d)[name], Node{})
+}
+
+func onDisk(path, device string, size int64) Store {
 	return storeOf(agentapi.StoreStatus{Path: path, Device: device, SizeBytes: size})
 }
 
 // TestEffectiveAfterApply checks that an apply returns the planned values of informational attributes.
 func TestEffectiveAfterApply(t *testing.T) {
-	planned := effectiveNode{AgentVersion: types.StringValue("1"), Stores: []effectiveStore{onDisk("/s", "/dev/loop1", 1)}}
-	now := effectiveNode{AgentVersion: types.StringValue("2"), Engine: "running", Stores: []effectiveStore{onDisk("/s", "/dev/loop7", 2)}}
-	if diff := cmp.Diff(effectiveNode{AgentVersion: planned.AgentVersion, Engine: "running", Stores: planned.Stores}, effectiveAfterApply(now, planned)); diff != "" {
+	planned := Node{AgentVersion: types.StringValue("1"), Stores: []Store{onDisk("/s", "/dev/loop1", 1)}}
+	now := Node{AgentVersion: types.StringValue("2"), Engine: "running", Stores: []Store{onDisk("/s", "/dev/loop7", 2)}}
+	if diff := cmp.Diff(Node{AgentVersion: planned.AgentVersion, Engine: "running", Stores: planned.Stores}, AfterApply(now, planned)); diff != "" {
 		t.Error(diff)
 	}
 	planned.AgentVersion = types.StringUnknown()
-	if got := effectiveAfterApply(now, planned).AgentVersion; got != now.AgentVersion {
+	if got := AfterApply(now, planned).AgentVersion; got != now.AgentVersion {
 		t.Errorf("unknown agent version: got %v, want the observed one", got)
 	}
 }
@@ -199,11 +205,46 @@ func TestOverriddenIsNoDiff(t *testing.T) {
 	st := agentapi.Status{Spec: want, Side: &agentapi.StoreStatus{Path: want.SideDisk.Path}, Stores: []agentapi.StoreStatus{{Backend: "wal"}},
 		Engine: agentapi.Engine{State: agentapi.EngineRunning,
 			Overridden: []agentapi.Override{{Attribute: "wal_failover.mode", Actual: "disabled", Wanted: "side-disk", File: "/etc/extra.hcl"}}}}
-	now := observed(observe.Node{Name: "a", Status: st}, nil, want, effectiveNode{})
-	if diff := cmp.Diff(effectiveMode{"disabled", []string{}}, now.WALFailover); diff != "" {
+	now := Observed(observe.Node{Name: "a", Status: st}, nil, want, Node{})
+	if diff := cmp.Diff(Mode{"disabled", []string{}}, now.WALFailover); diff != "" {
 		t.Error(diff)
 	}
-	if diff := cmp.Diff(now, planned(d, "a", now, want)); diff != "" {
+	if diff := cmp.Diff(now, Planned(d, "a", now, want)); diff != "" {
+		t.Error(diff)
+	}
+}
+
+// New platform steps replace the previous ones and come first. The agent's operations are kept.
+func TestPendingOfANode(t *testing.T) {
+	n := Node{Pending: []string{"gce: stop machine x", "disks: grow the ext4 of /dev/sdb from 10G to 12G"}}
+	want := []string{"gce: start machine orders-b", "disks: grow the ext4 of /dev/sdb from 10G to 12G"}
+	if diff := cmp.Diff(want, n.WithPlatformSteps([]string{"gce: start machine orders-b"}).Pending); diff != "" {
+		t.Errorf("-want +got:\n%s", diff)
+	}
+	if n.Pending[0] != "gce: stop machine x" {
+		t.Error("with modified the original slice")
+	}
+}
+
+// TestEffectiveHidesNothing checks that drift in any spec attribute appears in "effective", either as its own attribute
+// or in spec_differences.
+func TestEffectiveHidesNothing(t *testing.T) {
+	d := clustertest.ThreeNodes()
+	want, _ := d.NodeSpec("an id", "a", clustertest.Machines(d))
+	all := agentapi.Diff(nil, want)
+	var hidden []string
+	for _, c := range all {
+		if !slices.ContainsFunc(differences(&agentapi.Spec{}, want), func(line string) bool {
+			return len(line) > len(c.Attribute) && line[:len(c.Attribute)+1] == c.Attribute+":"
+		}) {
+			hidden = append(hidden, c.Attribute)
+		}
+	}
+	// These are attributes of effective. false → false is not a difference.
+	shown := []string{"raft_logstore.backend", "raft_logstore.boltdb.no_freelist_sync", "raft_logstore.disable_log_cache",
+		"raft_logstore.verification.enabled", "raft_logstore.verification.interval", "raft_logstore.wal.segment_size_mb",
+		"server.leave_on_terminate", "server.rejoin_after_leave", "server.skip_leave_on_interrupt", "wal_failover.mode"}
+	if diff := cmp.Diff(shown, hidden); diff != "" {
 		t.Error(diff)
 	}
 }

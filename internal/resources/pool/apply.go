@@ -1,11 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package pool
 
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
@@ -19,40 +20,41 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-const poolNotApplied = "The plan could not be applied to the pool"
+const notApplied = "The plan could not be applied to the pool"
 
-// Create implements resource.Resource. It takes over the nodes that the pool already has. See pool_failed.go for a failure.
-func (r *Pool) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
+// Create implements resource.Resource. It takes over the nodes that the pool already has. See failed.go for a failure.
+func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	ds := &resp.Diagnostics
-	w := r.prepare(ctx, req.Config, poolRecord{}, ds)
+	w := r.prepare(ctx, req.Config, record{}, ds)
 	if w == nil {
 		return
 	}
 	w.Plan = plan.ForNew(w.Want)
 	err := w.Converge(ctx)
-	warn(w.Notices, ds)
+	diags.Warn(w.Notices, ds)
 	r.save(ctx, w, req.Plan, &resp.State, resp.Private, ds)
-	if rec, _ := load[poolRecord](ctx, resp.Private, recordKey, ds); len(rec.Strays) > 0 {
+	if rec, _ := private.Load[record](ctx, resp.Private, private.BaselineKey, ds); len(rec.Strays) > 0 {
 		ds.Append(diags.Warning(plan.StrayNotice(rec.Strays, "The next plan shows their removal. To keep one, add it to nodes.")))
 	}
 	if err != nil {
-		markPoolFailed(ctx, &resp.State, ds)
-		p := problem.From(poolNotApplied, err, "")
-		p.Next = join(p.Next, "The next apply keeps the nodes that are still listed, although Terraform calls that a replacement.")
+		markFailed(ctx, &resp.State, ds)
+		p := problem.From(notApplied, err, "")
+		p.Next = strings.TrimSpace(p.Next + " The next apply keeps the nodes that are still listed, although Terraform calls that a replacement.")
 		ds.Append(diags.Error(p))
 	}
 }
 
 // Update implements resource.Resource. Nodes leave last, so that those that replace them serve by then.
-func (r *Pool) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
+func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
 	ds := &resp.Diagnostics
-	r.shared.pinHostKeys(ctx, req.Private, ds)
-	approved, _ := load[plan.Operations](ctx, req.Private, approvedKey, ds)
-	ds.Append(resp.Private.SetKey(ctx, approvedKey, nil)...)
-	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
+	r.env.PinHostKeys(ctx, req.Private, ds)
+	approved, _ := private.Load[plan.Operations](ctx, req.Private, private.ApprovedKey, ds)
+	ds.Append(resp.Private.SetKey(ctx, private.ApprovedKey, nil)...)
+	rec, _ := private.Load[record](ctx, req.Private, private.BaselineKey, ds)
 	w := r.prepare(ctx, req.Config, rec, ds)
 	if w == nil {
 		return
@@ -62,14 +64,14 @@ func (r *Pool) Update(ctx context.Context, req resource.UpdateRequest, resp *res
 	w.Confirmed = rec.Confirmed
 	err := w.Converge(ctx)
 	rec.oweSecrets(w.Unfinished, model.PoolOf(req.Plan.Raw).SecretsVersion != old.SecretsVersion)
-	store(ctx, resp.Private, recordKey, rec, ds)
+	private.Store(ctx, resp.Private, private.BaselineKey, rec, ds)
 	if leaving := approved.Of(plan.KindLeave).Nodes(); err == nil && len(leaving) > 0 {
 		err = r.remove(ctx, w, old, leaving)
 	}
-	warn(w.Notices, ds)
+	diags.Warn(w.Notices, ds)
 	r.save(ctx, w, req.Plan, &resp.State, resp.Private, ds)
 	if err == nil {
-		r.shared.pruneHostKeys(ctx, w.Want.Location, resp.Private, ds)
+		r.env.PruneHostKeys(ctx, w.Want.Location, resp.Private, ds)
 		return
 	}
 	// A refresh shows what remains to be done, except for the nodes that have yet to leave, and for new secrets.
@@ -78,32 +80,32 @@ func (r *Pool) Update(ctx context.Context, req resource.UpdateRequest, resp *res
 	ds.Append(req.State.GetAttribute(ctx, path.Root("nodes"), &was)...)
 	ds.Append(req.Plan.GetAttribute(ctx, path.Root("nodes"), &planned)...)
 	ds.Append(req.State.GetAttribute(ctx, path.Root("provision_secrets_version"), &version)...)
-	ds.Append(resp.State.SetAttribute(ctx, path.Root("nodes"), withAddedNodes(ctx, planned, was, ds))...)
+	ds.Append(resp.State.SetAttribute(ctx, path.Root("nodes"), model.WithAddedNodes(ctx, planned, was, ds))...)
 	ds.Append(resp.State.SetAttribute(ctx, path.Root("provision_secrets_version"), version)...)
-	ds.Append(diags.Error(problem.From(poolNotApplied, err, "Completed steps are kept, and the next apply resumes from here.")))
+	ds.Append(diags.Error(problem.From(notApplied, err, "Completed steps are kept, and the next apply resumes from here.")))
 }
 
 // Delete implements resource.Resource.
-func (r *Pool) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
+func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	ds := &resp.Diagnostics
-	r.shared.pinHostKeys(ctx, req.Private, ds)
+	r.env.PinHostKeys(ctx, req.Private, ds)
 	c := model.PoolOf(req.State.Raw)
-	if r.shared.env.Adopted.Has(poolObject(c)) {
+	if r.env.Adopted.Has(poolObject(c)) {
 		ds.AddWarning("The nodes of the pool are kept", "Another resource of this apply has taken over the pool "+c.Name+".")
 		return
 	}
 	next := takeSuccessor(ctx, resp.Private, ds)
-	rec, _ := load[poolRecord](ctx, req.Private, recordKey, ds)
+	rec, _ := private.Load[record](ctx, req.Private, private.BaselineKey, ds)
 	servers, _ := r.servers(ctx, c, rec) // the pool of a broken cluster can be destroyed
 	w, err := r.open(ctx, c, servers)
 	if err == nil {
 		names := slices.Concat(w.Want.Names(), rec.Strays)
-		if poolCreationFailed(ctx, req.State, ds) {
+		if creationFailed(ctx, req.State, ds) {
 			names = next.leaves(c, names, ds)
 		}
 		w.Confirmed = rec.Confirmed
 		err = w.Remove(ctx, w.Platform, names)
-		warn(w.Notices, ds)
+		diags.Warn(w.Notices, ds)
 	}
 	if err != nil {
 		ds.Append(diags.Error(problem.From("The pool could not be destroyed", err, "Destroy it again: nodes that are already removed are skipped.")))
@@ -115,12 +117,12 @@ func poolObject(c config.Pool) env.Object {
 }
 
 // prepare returns the apply of a configuration, or nil after adding an error to ds.
-func (r *Pool) prepare(ctx context.Context, given tfsdk.Config, last poolRecord, ds *diag.Diagnostics) *run.Pool {
+func (r *Resource) prepare(ctx context.Context, given tfsdk.Config, last record, ds *diag.Diagnostics) *run.Pool {
 	if ds.HasError() {
 		return nil
 	}
 	c := model.PoolOf(given.Raw)
-	if !r.shared.env.Adopted.Add(poolObject(c)) {
+	if !r.env.Adopted.Add(poolObject(c)) {
 		ds.AddAttributeError(path.Root("name"), "Two pools have one name", "Another pool of this cluster is named "+c.Name+".\n\nUse another name.")
 		return nil
 	}
@@ -133,14 +135,14 @@ func (r *Pool) prepare(ctx context.Context, given tfsdk.Config, last poolRecord,
 		err = w.Prepare(ctx)
 	}
 	if err != nil {
-		ds.Append(diags.Error(problem.From(poolNotApplied, err, "The pool was not changed.")))
+		ds.Append(diags.Error(problem.From(notApplied, err, "The pool was not changed.")))
 		return nil
 	}
 	return w
 }
 
 // remove removes nodes that only the previous configuration has.
-func (r *Pool) remove(ctx context.Context, w *run.Pool, was config.Pool, names []string) error {
+func (r *Resource) remove(ctx context.Context, w *run.Pool, was config.Pool, names []string) error {
 	old, err := r.open(ctx, was, w.Servers)
 	if err != nil {
 		return err
@@ -149,8 +151,8 @@ func (r *Pool) remove(ctx context.Context, w *run.Pool, was config.Pool, names [
 }
 
 // save writes the state after an apply, even one that was interrupted.
-func (r *Pool) save(ctx context.Context, w *run.Pool, planned tfsdk.Plan, state *tfsdk.State, in private, ds *diag.Diagnostics) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalObserveTimeout)
+func (r *Resource) save(ctx context.Context, w *run.Pool, planned tfsdk.Plan, state *tfsdk.State, in private.State, ds *diag.Diagnostics) {
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), env.FinalObserveTimeout)
 	defer cancel()
 	state.Raw = planned.Raw
 	var shown types.List

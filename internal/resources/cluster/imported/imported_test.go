@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+package imported
 
 import (
 	"strings"
@@ -15,7 +15,7 @@ import (
 // TestImportListsAllServers checks that an import must list the machines of all servers.
 func TestImportListsAllServers(t *testing.T) {
 	d := clustertest.OnMachines()
-	f := &importedCluster{Cluster: d, nodes: map[string]config.Node{"a": {}, "b": {}, "c": {}}}
+	f := &Config{Cluster: d, nodes: map[string]config.Node{"a": {}, "b": {}, "c": {}}}
 	if p := f.checkAllServersListed(d.Location); p != nil {
 		t.Errorf("all are named: %v", p)
 	}
@@ -32,7 +32,7 @@ func TestImportListsAllServers(t *testing.T) {
 func TestObjects(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	clustertest.SetNode(&d, "c", func(n *spec.Node) { n.LogStore.Backend, n.Voter = "boltdb", false })
-	f := &importedCluster{Cluster: d, log: d.Nodes["a"].LogStore}
+	f := &Config{Cluster: d, log: d.Nodes["a"].LogStore}
 	for name, o := range f.objects() {
 		if o.Voter != d.Nodes[name].Voter || o.RaftLogStore.Over(f.log) != d.Nodes[name].LogStore {
 			t.Errorf("node %s: %+v", name, o)

@@ -1,7 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package cluster
+// Package spelling keeps a plan from showing a change for another spelling of the same value on Compute Engine.
+package spelling
 
 import (
 	"context"
@@ -17,12 +18,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 )
 
-// keepSpellings plans the state's value for each Compute Engine attribute whose configured value is only another spelling of
+// Keep plans the state's value for each Compute Engine attribute whose configured value is only another spelling of
 // it, so that Terraform shows no change.
 //
 // Each decision depends only on the state and on that attribute. Terraform plans again during the apply, when more values are
 // known, and requires the same result for those that were known before.
-func keepSpellings(ctx context.Context, req *resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+func Keep(ctx context.Context, req *resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	var project, network types.String
 	resp.Diagnostics.Append(req.State.GetAttribute(ctx, tfpath.Root("gce").AtName("project"), &project)...)
 	resp.Diagnostics.Append(req.State.GetAttribute(ctx, tfpath.Root("gce").AtName("network"), &network)...)
