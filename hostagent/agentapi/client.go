@@ -24,12 +24,14 @@ import (
 	"net/http"
 	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // ErrUnreachable is wrapped in the error if no agent responded: the socket is missing or has no listener, the
 // connection broke, or the request timed out. The request may or may not have taken effect. Every request of this API
 // is safe to retry.
-var ErrUnreachable = errors.New("the host agent does not respond")
+var ErrUnreachable = problem.ErrAgentUnreachable
 
 // answerTimeout bounds a call whose context has no deadline.
 const answerTimeout = time.Minute

@@ -206,7 +206,7 @@ func answer(w http.ResponseWriter, v any, err error) {
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
-	write(w, &Error{What: e.What, Why: e.cause(), Next: e.Next, Field: e.Field, DiskAbsent: e.DiskAbsent})
+	write(w, &Error{What: e.What, Why: e.Problem().Why, Next: e.Next, Field: e.Field, DiskAbsent: e.DiskAbsent})
 }
 
 func write(w io.Writer, v any) {

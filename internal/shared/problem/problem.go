@@ -12,13 +12,12 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
 // Error is a complete diagnostic. What is its title, and takes precedence over the title of any caller. Field is
 // the attribute that it refers to, such as "nodes.a.raft_logstore.backend", or empty.
-type Error agentapi.Error
+type Error Cause
 
 func (e *Error) Error() string { return (*Cause)(e).Error() }
 
@@ -27,10 +26,6 @@ func (e *Error) Unwrap() error { return e.Err }
 
 // Problem returns the parts of the error.
 func (e *Error) Problem() api.Problem { return (*Cause)(e).Problem() }
-
-// Cause is a failure with a remedy, as agents and platforms return it. It has no title: What is a clause, which
-// is shown below the title of the operation that failed.
-type Cause = agentapi.Error
 
 // described is an error that has a remedy.
 type described interface {
@@ -84,7 +79,7 @@ func From(what string, err error, next string) Error {
 		p.Next = cmp.Or(p.Next, next)
 	case errors.Is(err, context.DeadlineExceeded):
 		p.Next = strings.TrimSpace(next + " To allow more time, increase timeouts.")
-	case errors.Is(err, api.ErrNotReached), errors.Is(err, agentapi.ErrUnreachable):
+	case errors.Is(err, api.ErrNotReached), errors.Is(err, ErrAgentUnreachable):
 		p.Next = cmp.Or(next, "Check that the node is running; applying again starts stopped agents and engines.")
 	case errors.Is(err, api.ErrPermissionDenied):
 		p.Next = cmp.Or(next, "Set HOLDFAST_HTTP_TOKEN or HOLDFAST_HTTP_TOKEN_FILE to a token that has this permission.")
@@ -118,6 +113,9 @@ func Text(severity string, p Error) string {
 	}
 	return b.String()
 }
+
+// ErrAgentUnreachable is agentapi.ErrUnreachable. It is declared here because that package imports this one.
+var ErrAgentUnreachable = errors.New("the host agent does not respond")
 
 // ErrNoAnswer matches errors that mean only that the target did not respond. The target may respond later, so a plan
 // reports such errors as warnings and does not fail.
