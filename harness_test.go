@@ -49,7 +49,7 @@ func TestOnlyTheHarnessStartsEngines(t *testing.T) {
 
 // directFileCall matches the functions of package os that change files, or read them whole. A new directory meets the disk
 // when its parent is synced.
-var directFileCall = regexp.MustCompile(`\bos\.(Create|CreateTemp|OpenFile|ReadFile|WriteFile|Truncate|Rename|Link|Remove|RemoveAll)\b`)
+var directFileCall = regexp.MustCompile(`\b(os\.(Create|CreateTemp|OpenFile|ReadFile|WriteFile|Truncate|Rename|Link|Remove|RemoveAll)|statefile\.WriteOwned)\b`)
 
 // TestEngineUsesVFS fails if the engine reaches a file in a way that no simulated disk fault can affect.
 func TestEngineUsesVFS(t *testing.T) {
@@ -58,6 +58,7 @@ func TestEngineUsesVFS(t *testing.T) {
 		"engine/logstore/logstoretest/",
 		// These files are not on a node's disks.
 		"engine/internal/server/frontend/hosts.go",     // /etc/hosts
+		"engine/statefile/owned.go",                    // what the host agent and commands write for other processes
 		"engine/mountinfo/",                            // /proc
 		"engine/internal/server/frontend/listeners.go", // Unix sockets
 		"engine/internal/backup/",                      // the destinations of backups

@@ -10,7 +10,7 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -32,6 +32,11 @@ type inventory struct {
 	Sizes   map[int]int64 `json:"sizes"` // by file number
 }
 
+var inventoryFormat = statefile.File[inventory]{
+	Encoding: statefile.Checked,
+	Version:  inventoryVersion, VersionOf: func(v *inventory) *int { return &v.Version },
+}
+
 func inventoryOf(files []*journalFile) inventory {
 	inv := inventory{Version: inventoryVersion, Sizes: map[int]int64{}}
 	for _, f := range files {
@@ -42,8 +47,8 @@ func inventoryOf(files []*journalFile) inventory {
 
 // decodeInventory returns an empty inventory unless b is a valid one.
 func decodeInventory(b []byte) inventory {
-	var inv inventory
-	if checked.Unmarshal(b, &inv) != nil || inv.Version != inventoryVersion {
+	inv, err := inventoryFormat.Decode(b)
+	if err != nil {
 		return inventory{}
 	}
 	return inv
@@ -77,7 +82,7 @@ func errTruncated(path string, from, to int64) error {
 // saveInventory durably replaces the inventory. On a full disk it removes it instead, so that the journal can still be
 // replayed and shrunk.
 func (j *journal) saveInventory(inv inventory) error {
-	b, err := checked.Marshal(inv)
+	b, err := inventoryFormat.Encode(inv)
 	if err != nil {
 		return err
 	}

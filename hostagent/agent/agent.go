@@ -249,17 +249,17 @@ func newAgent(opts Options) *Agent {
 // load reads the state that the previous agent persisted.
 func (a *Agent) load() error {
 	dir := a.opts.Dir
-	var rec nodedir.SpecRecord
-	if _, err := nodedir.ReadJSON(filepath.Join(dir, nodedir.SpecFile), &rec, &rec.Format); err != nil {
+	rec, _, err := nodedir.Spec.Load(dir)
+	if err != nil {
 		return err
 	}
-	if _, err := nodedir.ReadJSON(filepath.Join(dir, nodedir.StoresFile), &a.mu.stores, &a.mu.stores.Format); err != nil {
+	if a.mu.stores, _, err = storesFile.Load(dir); err != nil {
 		return err
 	}
-	if _, err := nodedir.ReadJSON(filepath.Join(dir, nodedir.ConfigsFile), &a.mu.configs, &a.mu.configs.Format); err != nil {
+	if a.mu.configs, _, err = configsFile.Load(dir); err != nil {
 		return err
 	}
-	if _, err := nodedir.ReadJSON(filepath.Join(dir, nodedir.UnitFile), &a.mu.unit, &a.mu.unit.Format); err != nil {
+	if a.mu.unit, _, err = unitFile.Load(dir); err != nil {
 		return err
 	}
 	if err := a.loadApply(); err != nil {
@@ -348,6 +348,8 @@ type storesRecord struct {
 	// SideMounts maps each side directory on a managed disk to its mount point.
 	SideMounts map[string]string `json:"side_mounts,omitempty"`
 }
+
+var storesFile = nodedir.NewRecord(nodedir.StoresFile, func(r *storesRecord) *int { return &r.Format })
 
 type storeRecord struct {
 	Path string `json:"path"`

@@ -7,12 +7,10 @@ import (
 	"context"
 	"errors"
 	"os"
-	"path/filepath"
 	"sync"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 )
 
@@ -20,6 +18,8 @@ type applyRecord struct {
 	Format int `json:"format"`
 	agentapi.Applying
 }
+
+var applyFile = nodedir.NewRecord(nodedir.ApplyFile, func(r *applyRecord) *int { return &r.Format })
 
 // applying tracks the apply that is currently changing the cluster. It is safe for concurrent use.
 type applying struct {
@@ -37,15 +37,14 @@ func (a *Agent) Apply(_ context.Context, c agentapi.Apply) (agentapi.Applying, e
 	defer a.applying.mu.Unlock()
 	now := time.Now()
 	next, heard := a.applying.now.Next(now.Sub(a.applying.heard), c)
-	path := filepath.Join(a.opts.Dir, nodedir.ApplyFile)
 	switch next.ID {
 	case a.applying.now.ID:
 	case "":
-		if err := os.Remove(path); err != nil && !errors.Is(err, os.ErrNotExist) {
+		if err := os.Remove(applyFile.Path(a.opts.Dir)); err != nil && !errors.Is(err, os.ErrNotExist) {
 			return agentapi.Applying{}, err
 		}
 	default:
-		if err := atomicfile.WriteJSON(path, applyRecord{nodedir.Format, next}); err != nil {
+		if err := applyFile.Save(a.opts.Dir, applyRecord{Applying: next}); err != nil {
 			return agentapi.Applying{}, err
 		}
 	}
@@ -60,8 +59,7 @@ func (a *Agent) Apply(_ context.Context, c agentapi.Apply) (agentapi.Applying, e
 // loadApply restores the apply that the previous agent recorded, and gives it a full timeout to send its next
 // heartbeat.
 func (a *Agent) loadApply() error {
-	var rec applyRecord
-	_, err := nodedir.ReadJSON(filepath.Join(a.opts.Dir, nodedir.ApplyFile), &rec, &rec.Format)
+	rec, _, err := applyFile.Load(a.opts.Dir)
 	a.applying.now, a.applying.heard = rec.Applying, time.Now()
 	return err
 }

@@ -15,10 +15,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/record"
 )
 
 func twoStores() *agentapi.Spec {
@@ -126,7 +125,7 @@ func TestSince(t *testing.T) {
 	}
 }
 
-func TestReadJSON(t *testing.T) {
+func TestLoadRecord(t *testing.T) {
 	for _, tc := range []struct {
 		name, text string
 		found      bool
@@ -134,10 +133,10 @@ func TestReadJSON(t *testing.T) {
 	}{
 		{"good", `{"format": 1, "stores": []}`, true, nil},
 		{"missing", "", false, nil},
-		{"cut", `{"format": 1, "sto`, false, record.ErrMalformed},
-		{"empty", " ", false, record.ErrMalformed},
-		{"later", `{"format": 2}`, false, record.ErrVersion},
-		{"no format", `{}`, false, record.ErrVersion},
+		{"cut", `{"format": 1, "sto`, false, statefile.ErrMalformed},
+		{"empty", " ", false, statefile.ErrMalformed},
+		{"later", `{"format": 2}`, false, statefile.ErrVersion},
+		{"no format", `{}`, false, statefile.ErrVersion},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			path := filepath.Join(t.TempDir(), "stores.json")
@@ -146,8 +145,7 @@ func TestReadJSON(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			var rec storesRecord
-			found, err := nodedir.ReadJSON(path, &rec, &rec.Format)
+			_, found, err := storesFile.Load(filepath.Dir(path))
 			if found != tc.found || !errors.Is(err, tc.err) {
 				t.Fatalf("found %v, %v", found, err)
 			}

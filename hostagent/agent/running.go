@@ -119,6 +119,8 @@ type configsRecord struct {
 	Configs []configRecord `json:"configs"`
 }
 
+var configsFile = nodedir.NewRecord(nodedir.ConfigsFile, func(r *configsRecord) *int { return &r.Format })
+
 type configRecord struct {
 	Hash string         `json:"hash"`
 	Spec *agentapi.Spec `json:"spec"`

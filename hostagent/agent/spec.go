@@ -14,7 +14,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
@@ -128,8 +127,8 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 		return res, nil
 	}
 	if len(res.Changes) > 0 || relocated || key != oldKey || token != oldToken {
-		rec := nodedir.SpecRecord{Format: nodedir.Format, Spec: spec, GossipKey: key, DNSToken: token}
-		if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, nodedir.SpecFile), rec); err != nil {
+		rec := nodedir.SpecRecord{Spec: spec, GossipKey: key, DNSToken: token}
+		if err := nodedir.Spec.Save(a.opts.Dir, rec); err != nil {
 			return agentapi.SpecResult{}, fmt.Errorf("save the spec: %w", err)
 		}
 		a.log.Info("new spec", "changes", attributes(res.Changes))
@@ -280,7 +279,7 @@ func (a *Agent) install(spec *agentapi.Spec, stores storesRecord) error {
 	if err := a.foreign(); err != nil { // check before writing the records that would prove ownership
 		return err
 	}
-	if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, nodedir.StoresFile), stores); err != nil {
+	if err := storesFile.Save(a.opts.Dir, stores); err != nil {
 		return err
 	}
 	file := a.engineConfig(withPrevious(spec, stores.Sides), stores)
@@ -297,7 +296,7 @@ func (a *Agent) install(spec *agentapi.Spec, stores storesRecord) error {
 	a.mu.Unlock()
 	if a.opts.Systemd { // record the configuration before an engine can run with it
 		configs = configs.with(c.Hash(), spec)
-		if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, nodedir.ConfigsFile), configs); err != nil {
+		if err := configsFile.Save(a.opts.Dir, configs); err != nil {
 			return err
 		}
 	}

@@ -6,10 +6,8 @@ package agent
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"path/filepath"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
@@ -25,6 +23,8 @@ type unitRecord struct {
 	Wanted string             `json:"wanted"`
 	Why    string             `json:"why,omitempty"`
 }
+
+var unitFile = nodedir.NewRecord(nodedir.UnitFile, func(r *unitRecord) *int { return &r.Format })
 
 // notRead replaces the hash if systemd has loaded an older version of the unit than the file contains.
 const notRead = "unknown"
@@ -96,7 +96,7 @@ func (a *Agent) recordUnit(plan servicePlan) error {
 	if next == old {
 		return nil
 	}
-	if err := atomicfile.WriteJSON(filepath.Join(a.opts.Dir, nodedir.UnitFile), next); err != nil {
+	if err := unitFile.Save(a.opts.Dir, next); err != nil {
 		return err
 	}
 	a.mu.Lock()

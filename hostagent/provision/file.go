@@ -16,8 +16,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nss"
 )
 
@@ -39,7 +39,7 @@ func writeFile(s *Step, key Key) (*Disk, error) {
 	if err := makeDirs(filepath.Dir(f.Path)); err != nil {
 		return nil, err
 	}
-	if err := atomicfile.Write(f.Path, content, atomicfile.Owner{UID: uid, GID: gid, Mode: f.mode()}); err != nil {
+	if err := statefile.WriteOwned(f.Path, content, statefile.Owner{UID: uid, GID: gid, Mode: f.mode()}); err != nil {
 		return nil, err
 	}
 	return inspectFile(f.Path, s.Name, key)

@@ -15,9 +15,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/record"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
@@ -57,6 +56,11 @@ type processRecord struct {
 	Info
 }
 
+var processState = statefile.File[processRecord]{
+	Name: processFile, Encoding: statefile.Indented,
+	Version: format, VersionOf: func(v *processRecord) *int { return &v.Format },
+}
+
 func (e *Engine) args() []string { return []string{"engine", "-config-file", e.ConfigFile} }
 
 // Launch starts the engine in its own session, so that signals to the agent's process group or terminal do not reach
@@ -84,7 +88,7 @@ func (e *Engine) Launch() (Process, error) {
 	// The child's PID cannot be reused until it is waited for below.
 	info.Identity, err = Identify(cmd.Process.Pid)
 	if err == nil {
-		err = atomicfile.WriteJSON(filepath.Join(e.Dir, processFile), processRecord{format, info})
+		err = processState.Save(e.Dir, processRecord{Info: info})
 	}
 	var pfd *Pidfd
 	if err == nil {
@@ -165,7 +169,7 @@ func (e *Engine) Adopt() (Process, string, error) {
 	if err != nil || p == nil {
 		return nil, exit, err
 	}
-	if err := atomicfile.WriteJSON(filepath.Join(e.Dir, processFile), processRecord{format, info}); err != nil {
+	if err := processState.Save(e.Dir, processRecord{Info: info}); err != nil {
 		return nil, "", err
 	}
 	return e.watch(info, p), "", nil
@@ -216,8 +220,8 @@ func (e *Engine) search() (Info, *Pidfd, error) {
 
 // record reads engine-process.json. It returns nil if the file does not exist.
 func (e *Engine) record() (*processRecord, error) {
-	var rec processRecord
-	if found, err := record.Read(filepath.Join(e.Dir, processFile), &rec, &rec.Format, format); !found {
+	rec, found, err := processState.Load(e.Dir)
+	if !found {
 		return nil, err
 	}
 	return &rec, nil

@@ -7,16 +7,14 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"path/filepath"
 	"sync"
 	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/record"
 )
 
 // Process is one engine, our child or an adopted one.
@@ -342,20 +340,24 @@ type wantedRecord struct {
 	Wanted string `json:"wanted"` // running | stopped
 }
 
+var wantedState = statefile.File[wantedRecord]{
+	Name: wantedFile, Encoding: statefile.Indented,
+	Version: format, VersionOf: func(v *wantedRecord) *int { return &v.Format },
+}
+
 // saveWanted persists the desired state in dir.
 func saveWanted(dir string, running bool) error {
-	w := wantedRecord{format, agentapi.EngineRunning}
+	w := wantedRecord{Wanted: agentapi.EngineRunning}
 	if !running {
 		w.Wanted = agentapi.EngineStopped
 	}
-	return atomicfile.WriteJSON(filepath.Join(dir, wantedFile), w)
+	return wantedState.Save(dir, w)
 }
 
 // loadWanted returns the desired state, or true if it was never saved.
 func loadWanted(dir string) (running bool, err error) {
-	path := filepath.Join(dir, wantedFile)
-	var w wantedRecord
-	switch found, err := record.Read(path, &w, &w.Format, format); {
+	w, found, err := wantedState.Load(dir)
+	switch {
 	case err != nil:
 		return false, err
 	case !found, w.Wanted == agentapi.EngineRunning:
@@ -363,5 +365,5 @@ func loadWanted(dir string) (running bool, err error) {
 	case w.Wanted == agentapi.EngineStopped:
 		return false, nil
 	}
-	return false, fmt.Errorf("%s requests %q, which this binary does not support", path, w.Wanted)
+	return false, fmt.Errorf("%s requests %q, which this binary does not support", wantedState.Path(dir), w.Wanted)
 }

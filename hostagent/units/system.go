@@ -17,8 +17,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/observer"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
@@ -68,7 +68,7 @@ func (l Local) WriteFile(f File) error {
 	if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil { // only root writes under /etc
 		return err
 	}
-	return atomicfile.Write(path, []byte(f.Text), atomicfile.Mine(f.Mode))
+	return statefile.WriteOwned(path, []byte(f.Text), statefile.Mine(f.Mode))
 }
 
 // Delete implements System.

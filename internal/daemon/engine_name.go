@@ -6,16 +6,14 @@ package daemon
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"errors"
 	"os"
-	"path/filepath"
 	"slices"
 
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
@@ -94,6 +92,11 @@ const nameFile = "node-name.json"
 
 const nameVersion = 1
 
+var nameState = statefile.File[savedName]{
+	Name: nameFile, Encoding: statefile.Line, CreatesDir: true,
+	Version: nameVersion, VersionOf: func(v *savedName) *int { return &v.Version },
+}
+
 // A savedName is the content of nameFile.
 type savedName struct {
 	Version int    `json:"version"`
@@ -110,9 +113,9 @@ func machineID() string {
 	return hex.EncodeToString(sum[:8])
 }
 
-func readName(dir string) (saved savedName) {
-	text, err := os.ReadFile(filepath.Join(dir, nameFile))
-	if err != nil || json.Unmarshal(text, &saved) != nil || saved.Version != nameVersion || nodename.Check(saved.Node) != nil {
+func readName(dir string) savedName {
+	saved, _, err := nameState.Load(dir)
+	if err != nil || nodename.Check(saved.Node) != nil {
 		return savedName{}
 	}
 	return saved
@@ -151,12 +154,5 @@ func writeName(dir string, name savedName) error {
 	if readName(dir) == name {
 		return nil
 	}
-	text, err := json.Marshal(name)
-	if err != nil {
-		return err
-	}
-	if err := (vfs.OS{}).MkdirAll(dir); err != nil {
-		return err
-	}
-	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, nameFile), append(text, '\n'))
+	return nameState.Save(dir, name)
 }

@@ -18,8 +18,8 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 )
@@ -138,7 +138,7 @@ func isInstalled(at nodedir.EngineFiles, path string, b []byte) bool {
 // replace atomically and durably writes b to path. The file is accessible only to the engine's user from the moment it
 // appears under that name.
 func replace(at nodedir.EngineFiles, path string, b []byte) error {
-	return atomicfile.Write(path, b, atomicfile.Owner{UID: at.UID, GID: at.GID, Mode: 0o600})
+	return statefile.WriteOwned(path, b, statefile.Owner{UID: at.UID, GID: at.GID, Mode: 0o600})
 }
 
 // probe returns the certificates that the engine uses. It connects to the server port, because the HTTPS port may not

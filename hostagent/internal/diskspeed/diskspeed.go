@@ -15,7 +15,6 @@ package diskspeed
 
 import (
 	"context"
-	"path/filepath"
 	"strings"
 	"sync"
 	"time"
@@ -23,7 +22,6 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/rate"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
@@ -64,8 +62,7 @@ func New(dir string, disks *status.Bounded, log hclog.Logger) *Meter {
 
 // Load reads the measurements that a previous agent recorded, if there are any.
 func (m *Meter) Load() {
-	var rec ratesRecord
-	if found, err := nodedir.ReadJSON(filepath.Join(m.dir, nodedir.RatesFile), &rec, &rec.Format); err != nil {
+	if rec, found, err := ratesFile.Load(m.dir); err != nil {
 		m.log.Warn("disk performance will be measured again", "error", err) // nothing depends on the measurements
 	} else if found {
 		m.mu.Lock()
@@ -133,7 +130,7 @@ func (m *Meter) Reconcile(ctx context.Context, spec *agentapi.Spec, starting fun
 		}
 	}
 	if err == nil && !sameRecord(next, at.record) {
-		err = atomicfile.WriteJSON(filepath.Join(m.dir, nodedir.RatesFile), next)
+		err = ratesFile.Save(m.dir, *next)
 	}
 	at = ratesState{record: next}
 	switch {

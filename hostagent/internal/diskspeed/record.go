@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/rate"
 )
 
@@ -17,6 +18,8 @@ type ratesRecord struct {
 	Data   []measured `json:"data"` // in the order of the stores
 	Side   measured   `json:"side"`
 }
+
+var ratesFile = nodedir.NewRecord(nodedir.RatesFile, func(r *ratesRecord) *int { return &r.Format })
 
 // measured is the result for one disk.
 type measured struct {

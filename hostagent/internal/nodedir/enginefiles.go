@@ -12,9 +12,9 @@ import (
 	"path/filepath"
 	"syscall"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 )
 
@@ -82,7 +82,7 @@ func (f EngineFiles) Write(path string, data []byte) error {
 	if f.holds(path, data) { // tools that watch /etc would report a change
 		return vfs.OS{}.SyncDir(f.Dir) // an interrupted call may have ended before this step
 	}
-	return atomicfile.Write(path, data, atomicfile.Owner{UID: 0, GID: f.GID, Mode: engineFileMode})
+	return statefile.WriteOwned(path, data, statefile.Owner{UID: 0, GID: f.GID, Mode: engineFileMode})
 }
 
 // holds reports whether the file at path already has the content, owner and mode that Write gives it.

@@ -14,11 +14,10 @@ import (
 	"path/filepath"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/filelock"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/record"
 )
 
 // Names in the node directory. Package uninstall lists those that a removal deletes.
@@ -79,16 +78,30 @@ type processRecord struct {
 	Socket    string    `json:"socket"`
 }
 
-// ReadJSON reads one of the agent's records into v and checks its format version. found is false if the file does not
-// exist.
-func ReadJSON(path string, v any, version *int) (found bool, err error) {
-	switch found, err = record.Read(path, v, version, Format); {
-	case errors.Is(err, record.ErrMalformed):
-		return false, &agentapi.Error{What: "the agent cannot read its saved state", Why: err.Error(), Next: "Restore the file, or rename it and send the spec again.", Err: err}
-	case errors.Is(err, record.ErrVersion):
-		return false, &agentapi.Error{What: "the agent cannot read the state of another version", Why: err.Error(), Next: "Use the holdfast binary that wrote it, or a newer one.", Err: err}
+// The records that this package declares.
+var (
+	// Spec is SpecFile.
+	Spec    = NewRecord(SpecFile, func(r *SpecRecord) *int { return &r.Format })
+	process = NewRecord(ProcessFile, func(r *processRecord) *int { return &r.Format })
+)
+
+// A Record is one of the agent's state files.
+type Record[T any] struct{ statefile.File[T] }
+
+// NewRecord describes the record with a name. format returns the field that holds Format.
+func NewRecord[T any](name string, format func(*T) *int) Record[T] {
+	return Record[T]{statefile.File[T]{Name: name, Encoding: statefile.Indented, Version: Format, VersionOf: format}}
+}
+
+// Load is like statefile.File.Load, but its error for an unusable file names the next step.
+func (r Record[T]) Load(dir string) (v T, found bool, err error) {
+	switch v, found, err = r.File.Load(dir); {
+	case errors.Is(err, statefile.ErrMalformed):
+		return v, false, &agentapi.Error{What: "the agent cannot read its saved state", Why: err.Error(), Next: "Restore the file, or rename it and send the spec again.", Err: err}
+	case errors.Is(err, statefile.ErrVersion):
+		return v, false, &agentapi.Error{What: "the agent cannot read the state of another version", Why: err.Error(), Next: "Use the holdfast binary that wrote it, or a newer one.", Err: err}
 	}
-	return found, err
+	return v, found, err
 }
 
 // Lock keeps other agents out of dir until the file is passed to filelock.Unlock.
@@ -97,9 +110,8 @@ func Lock(dir string) (*os.File, error) {
 	if !errors.Is(err, filelock.ErrLocked) {
 		return f, err
 	}
-	var other processRecord
 	who := ""
-	if ok, err := ReadJSON(filepath.Join(dir, ProcessFile), &other, &other.Format); ok && err == nil {
+	if other, found, _ := process.Load(dir); found { // only for the message
 		who = fmt.Sprintf(", pid %d on %s", other.PID, other.Socket)
 	}
 	return nil, &agentapi.Error{What: "the agent cannot start on " + dir, Why: "another agent has locked it" + who,
@@ -112,7 +124,7 @@ func WriteProcess(dir, binary, version, socket string, started time.Time) error 
 	if err != nil {
 		return err
 	}
-	return atomicfile.WriteJSON(filepath.Join(dir, ProcessFile), processRecord{
-		Format: Format, Identity: id, Binary: binary, Version: version, StartedAt: started, Socket: socket,
+	return process.Save(dir, processRecord{
+		Identity: id, Binary: binary, Version: version, StartedAt: started, Socket: socket,
 	})
 }

@@ -10,11 +10,9 @@ import (
 	"net/netip"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/redirect"
 )
@@ -28,12 +26,12 @@ type record struct {
 	Agent  options.ConsulAgent `json:"consul_agent"`
 }
 
+var redirectFile = nodedir.NewRecord(nodedir.RedirectFile, func(r *record) *int { return &r.Format })
+
 // Follow records the agent that the node is to stand in front of, and first removes the redirect of any other. It fails if clients
 // would then reach an agent with stale data. dir is the directory of the host agent, and clientDir that of the engine.
 func Follow(ctx context.Context, dir, clientDir string, want options.ConsulAgent) error {
-	path := filepath.Join(dir, nodedir.RedirectFile)
-	var last record
-	found, err := nodedir.ReadJSON(path, &last, &last.Format)
+	last, found, err := redirectFile.Load(dir)
 	if err != nil || last.Agent == want || !found && !want.Running() {
 		return err
 	}
@@ -43,9 +41,9 @@ func Follow(ctx context.Context, dir, clientDir string, want options.ConsulAgent
 		}
 	}
 	if !want.Running() {
-		return os.Remove(path)
+		return os.Remove(redirectFile.Path(dir))
 	}
-	return atomicfile.WriteJSON(path, record{Format: nodedir.Format, Agent: want})
+	return redirectFile.Save(dir, record{Agent: want})
 }
 
 func undo(ctx context.Context, agent options.ConsulAgent, clientDir string) error {

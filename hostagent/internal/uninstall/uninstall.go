@@ -165,8 +165,8 @@ func (r Removal) records() (*agentapi.Spec, error) {
 	if id := claim.Cluster.ID; id != "" && id != r.ClusterID {
 		return nil, r.refuse(fmt.Sprintf("the machine is claimed by the cluster %q (%s), not by %s", claim.Cluster.Name, id, r.ClusterID), next)
 	}
-	var rec nodedir.SpecRecord
-	if _, err := nodedir.ReadJSON(filepath.Join(r.Dir, nodedir.SpecFile), &rec, &rec.Format); err != nil {
+	rec, _, err := nodedir.Spec.Load(r.Dir)
+	if err != nil {
 		return nil, err
 	}
 	if rec.Spec != nil && rec.Spec.Cluster.ID != r.ClusterID {

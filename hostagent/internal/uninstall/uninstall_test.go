@@ -13,7 +13,6 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 )
@@ -61,7 +60,7 @@ func TestRemovalRecords(t *testing.T) {
 				t.Fatal(err)
 			}
 			if tc.spec {
-				if err := atomicfile.WriteJSON(filepath.Join(dir, nodedir.SpecFile), nodedir.SpecRecord{Format: nodedir.Format, Spec: spec}); err != nil {
+				if err := nodedir.Spec.Save(dir, nodedir.SpecRecord{Spec: spec}); err != nil {
 					t.Fatal(err)
 				}
 			}

@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
@@ -146,7 +146,7 @@ func (r *recovery) recoverPartition(ctx context.Context, c *api.Client, node *ap
 		return err
 	}
 	path = filepath.Join(path, "raft", p.Name, "peers.json")
-	if err := atomicfile.Write(path, append(list, '\n'), atomicfile.Mine(0o644)); err != nil { // not secret, and the engine's user must be able to read it
+	if err := statefile.WriteOwned(path, append(list, '\n'), statefile.Mine(0o644)); err != nil { // not secret, and the engine's user must be able to read it
 		return command.Refuse(err.Error(), "Run it as root.")
 	}
 	return r.restart(ctx, c, node, p.Name, path)

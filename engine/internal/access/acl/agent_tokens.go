@@ -6,16 +6,13 @@ package acl
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"path/filepath"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"unicode"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 )
 
 // TokenKind names one of a node's own tokens, as in acl.tokens and /v1/agent/token/.
@@ -53,7 +50,10 @@ func ParseTokenKind(name string) (TokenKind, bool) {
 //	{"version": 1, "tokens": {"default": "SECRET"}}
 const TokensFile = "acl-tokens.json"
 
-const tokensVersion = 1
+var tokensFile = statefile.File[tokensRecord]{
+	Name: TokensFile, Encoding: statefile.Checked, CreatesDir: true,
+	Version: 1, VersionOf: func(v *tokensRecord) *int { return &v.Version },
+}
 
 type tokenSet = map[TokenKind]string
 
@@ -102,16 +102,12 @@ func (c *Config) LoadTokens(dir string) error {
 	if !c.PersistTokens || dir == "" {
 		return nil
 	}
-	name, record := filepath.Join(dir, TokensFile), tokensRecord{Version: tokensVersion}
-	text, err := vfs.OS{}.ReadFile(name)
-	if err == nil {
-		err = checked.Unmarshal(text, &record)
-	}
+	record, _, err := tokensFile.Load(dir)
 	switch {
-	case err != nil && !errors.Is(err, fs.ErrNotExist):
-		return fmt.Errorf("reading the agent tokens in %s: %w: delete the file, and set the tokens again", name, err)
-	case record.Version != tokensVersion:
-		return fmt.Errorf("%s has version %d, but this binary supports %d: upgrade it, or delete the file", name, record.Version, tokensVersion)
+	case errors.Is(err, statefile.ErrVersion):
+		return fmt.Errorf("%w: upgrade it, or delete the file", err)
+	case err != nil:
+		return fmt.Errorf("reading the agent tokens: %w: delete the file, and set the tokens again", err)
 	}
 	t := c.tokens
 	t.mu.Lock()
@@ -193,14 +189,7 @@ func (t *agentTokens) updateLocked(edit func(tokenSet)) error {
 	maps.Copy(set, t.mu.set)
 	edit(set)
 	if t.mu.dir != "" {
-		text, err := checked.Marshal(tokensRecord{tokensVersion, set})
-		if err == nil {
-			err = vfs.OS{}.MkdirAll(t.mu.dir)
-		}
-		if err == nil {
-			err = vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(t.mu.dir, TokensFile), text)
-		}
-		if err != nil {
+		if err := tokensFile.Save(t.mu.dir, tokensRecord{Tokens: set}); err != nil {
 			return fmt.Errorf("persisting the token: %w", err)
 		}
 	}

@@ -5,21 +5,17 @@ package bootstrap
 
 import (
 	"cmp"
-	"errors"
 	"fmt"
-	"io/fs"
 	"maps"
-	"path/filepath"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 )
 
 // ServersFile lists the discovered servers, next to the identity of a node's first store. It is replaced atomically:
@@ -37,30 +33,19 @@ type KnownServers struct {
 	Claimed bool `json:"claimed,omitempty"`
 }
 
-// SaveServers writes the ServersFile of a store.
-func SaveServers(store string, k KnownServers) error {
-	k.Version = 1
-	b, err := checked.Marshal(k)
-	if err != nil {
-		return err
-	}
-	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(store, ServersFile), append(b, '\n'))
+var serversFile = statefile.File[KnownServers]{
+	Name: ServersFile, Encoding: statefile.CheckedLine,
+	Version: 1, VersionOf: func(v *KnownServers) *int { return &v.Version },
 }
 
+// SaveServers writes the ServersFile of a store.
+func SaveServers(store string, k KnownServers) error { return serversFile.Save(store, k) }
+
 // SavedServers reads the ServersFile of a store. It returns no servers if the file does not exist.
-func SavedServers(store string) (k KnownServers, err error) {
-	b, err := vfs.OS{}.ReadFile(filepath.Join(store, ServersFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		return k, nil
-	}
-	if err == nil {
-		err = checked.Unmarshal(b, &k)
-	}
-	if err == nil && k.Version != 1 {
-		err = fmt.Errorf("unsupported version %d: this binary supports version 1", k.Version)
-	}
+func SavedServers(store string) (KnownServers, error) {
+	k, _, err := serversFile.Load(store)
 	if err != nil {
-		return k, fmt.Errorf("%s: %w: list all servers in the configuration, or remove the file to discover them again", filepath.Join(store, ServersFile), err)
+		return k, fmt.Errorf("%w: list all servers in the configuration, or remove the file to discover them again", err)
 	}
 	return k, nil
 }

@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -171,13 +172,14 @@ type record struct {
 	FoundAt time.Time `json:"found_at"`
 }
 
+var recordFile = statefile.File[record]{
+	Name: RecordFile, Encoding: statefile.Indented,
+	Version: 1, VersionOf: func(v *record) *int { return &v.Version },
+}
+
 // Condemn durably records that the partition in dir must be set aside because of a finding.
 func Condemn(dir string, f Finding) error {
-	data, err := json.MarshalIndent(record{1, f.Err.Path, f.Err.Err.Error(), f.FoundAt}, "", "  ")
-	if err != nil {
-		return err
-	}
-	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, RecordFile), append(data, '\n'))
+	return recordFile.Save(dir, record{Path: f.Err.Path, Error: f.Err.Err.Error(), FoundAt: f.FoundAt})
 }
 
 // Condemned returns the vfs.CorruptError that Condemn has recorded in dir, or nil.

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -44,17 +44,22 @@ type line struct {
 	Dropped []api.DroppedEvents `json:"dropped,omitempty"`
 }
 
+var lineFormat = statefile.File[line]{
+	Encoding: statefile.CheckedLine,
+	Version:  fileVersion, VersionOf: func(v *line) *int { return &v.Version },
+}
+
 func encode(records []*record, dropped []api.DroppedEvents) (data []byte) {
 	add := func(l line) {
-		if text, err := checked.Marshal(l); err == nil { // fails only for a time beyond the year 9999
-			data = append(append(data, text...), '\n')
+		if text, err := lineFormat.Encode(l); err == nil { // fails only for a time beyond the year 9999
+			data = append(data, text...)
 		}
 	}
 	for _, r := range records {
-		add(line{Version: fileVersion, Event: r})
+		add(line{Event: r})
 	}
 	if len(dropped) > 0 {
-		add(line{Version: fileVersion, Dropped: dropped})
+		add(line{Dropped: dropped})
 	}
 	return data
 }
@@ -62,10 +67,10 @@ func encode(records []*record, dropped []api.DroppedEvents) (data []byte) {
 // decode returns the usable lines of a file, and the number of the others.
 func decode(data []byte) (lines []line, skipped int) {
 	for text := range bytes.Lines(data) {
-		var l line
+		l, err := lineFormat.Decode(text)
 		switch {
 		case len(bytes.TrimSpace(text)) == 0:
-		case !bytes.Contains(text, []byte(`,"crc32c":"`)), checked.Unmarshal(text, &l) != nil, l.Version != fileVersion:
+		case !bytes.Contains(text, []byte(`,"crc32c":"`)), err != nil:
 			skipped++
 		default:
 			lines = append(lines, l)

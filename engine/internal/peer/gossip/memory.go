@@ -4,16 +4,12 @@
 package gossip
 
 import (
-	"errors"
 	"fmt"
-	"io/fs"
 	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 )
 
 // MemoryFile is the name of the file in which a node saves the other members:
@@ -24,6 +20,12 @@ import (
 const MemoryFile = "members.json"
 
 const memoryVersion = 1
+
+// On a client node, the directory may not exist yet.
+var memoryFile = statefile.File[savedMembers]{
+	Name: MemoryFile, Encoding: statefile.CheckedLine, CreatesDir: true,
+	Version: memoryVersion, VersionOf: func(v *savedMembers) *int { return &v.Version },
+}
 
 // savedMembers is the content of MemoryFile.
 type savedMembers struct {
@@ -78,41 +80,12 @@ func IgnoredOutgoing(dir string) bool {
 const maxMemory = 4 << 20
 
 func loadMembers(dir string) (savedMembers, error) {
-	name := filepath.Join(dir, MemoryFile)
-	info, err := os.Stat(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return savedMembers{}, nil
-	}
+	info, err := os.Stat(memoryFile.Path(dir))
 	if err == nil && info.Size() > maxMemory {
-		err = fmt.Errorf("%s has %d bytes", name, info.Size())
+		return savedMembers{}, fmt.Errorf("%s %w: it has %d bytes", memoryFile.Path(dir), statefile.ErrMalformed, info.Size())
 	}
-	if err != nil {
-		return savedMembers{}, err
-	}
-	b, err := vfs.OS{}.ReadFile(name)
-	if err != nil {
-		return savedMembers{}, err
-	}
-	var m savedMembers
-	if err := checked.Unmarshal(b, &m); err != nil {
-		return savedMembers{}, fmt.Errorf("%s: %w", name, err)
-	}
-	if m.Version != memoryVersion {
-		return savedMembers{}, fmt.Errorf("%s has version %d, but this binary supports %d", name, m.Version, memoryVersion)
-	}
-	return m, nil
-}
-
-func (m savedMembers) save(dir string) error {
-	m.Version = memoryVersion
-	b, err := checked.Marshal(m)
-	if err != nil {
-		return err
-	}
-	if err := (vfs.OS{}).MkdirAll(dir); err != nil { // on a client node, the directory may not exist yet
-		return err
-	}
-	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, MemoryFile), append(b, '\n'))
+	m, _, err := memoryFile.Load(dir)
+	return m, err
 }
 
 func (m savedMembers) equal(o savedMembers) bool {

@@ -18,7 +18,7 @@ func TestMemory(t *testing.T) {
 		t.Errorf("without a file: %v %v", m, err)
 	}
 	want := savedMembers{Version: memoryVersion, Left: true, Members: []Seed{{"b", "10.0.0.2:8300"}}}
-	if err := want.save(dir); err != nil {
+	if err := memoryFile.Save(dir, want); err != nil {
 		t.Fatal(err)
 	}
 	if got, err := loadMembers(dir); err != nil || !cmp.Equal(got, want) {

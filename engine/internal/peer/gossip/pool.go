@@ -431,7 +431,7 @@ func (p *Pool) saveMembers() {
 		if len(now.Members) == 0 && !now.Left || now.equal(saved) { // an isolated node keeps its saved members
 			continue
 		}
-		if err := now.save(p.cfg.Dir); err != nil {
+		if err := memoryFile.Save(p.cfg.Dir, now); err != nil {
 			p.log.Debug("could not save the member list", "error", err)
 			continue
 		}

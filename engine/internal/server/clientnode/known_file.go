@@ -5,17 +5,13 @@ package clientnode
 
 import (
 	"crypto/sha256"
-	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 	"slices"
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 )
 
 // knownFile, in the node's directory, has the cluster that the node last belonged to:
@@ -26,7 +22,10 @@ import (
 // It is replaced atomically. A damaged file is treated as missing.
 const knownFile = "known-cluster.json"
 
-const knownVersion = 1
+var knownState = statefile.File[knownCluster]{
+	Name: knownFile, Encoding: statefile.CheckedLine,
+	Version: 1, VersionOf: func(v *knownCluster) *int { return &v.Version },
+}
 
 // servedInterval is how often the file is written only to keep its ServedAt recent.
 const servedInterval = 10 * time.Minute
@@ -74,29 +73,8 @@ func readKnown(dir string) (knownCluster, error) {
 	if dir == "" {
 		return knownCluster{}, nil
 	}
-	name := filepath.Join(dir, knownFile)
-	text, err := vfs.OS{}.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return knownCluster{}, nil
-	}
-	if err != nil {
-		return knownCluster{}, err
-	}
-	var k knownCluster
-	if err := checked.Unmarshal(text, &k); err != nil {
-		return knownCluster{}, fmt.Errorf("%s: %w", name, err)
-	}
-	if k.Version != knownVersion {
-		return knownCluster{}, fmt.Errorf("%s has version %d, but this binary supports %d", name, k.Version, knownVersion)
-	}
-	return k, nil
+	k, _, err := knownState.Load(dir)
+	return k, err
 }
 
-func (k knownCluster) write(dir string) error {
-	k.Version = knownVersion
-	text, err := checked.Marshal(k)
-	if err != nil {
-		return err
-	}
-	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, knownFile), append(text, '\n'))
-}
+func (k knownCluster) write(dir string) error { return knownState.Save(dir, k) }

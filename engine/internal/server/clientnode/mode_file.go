@@ -12,9 +12,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -25,7 +25,6 @@ import (
 const modeFile = "acl-mode.json"
 
 const (
-	modeVersion = 1
 	unknownMode = "unknown"
 	// saveRetry is the pause after the file could not be written.
 	saveRetry = 10 * time.Second
@@ -37,6 +36,11 @@ type modeRecord struct {
 	Version int
 	Mode    string
 	Index   uint64 `json:",omitempty"`
+}
+
+var modeState = statefile.File[modeRecord]{
+	Name: modeFile, Encoding: statefile.Checked, CreatesDir: true,
+	Version: 1, VersionOf: func(v *modeRecord) *int { return &v.Version },
 }
 
 // startMemory returns the memory with which the node starts. Only a node that has never heard from its cluster relies on its
@@ -69,19 +73,15 @@ func readMemory(dir string) (memory, error) {
 	if dir == "" {
 		return memory{}, fs.ErrNotExist
 	}
-	name := filepath.Join(dir, modeFile)
-	text, err := vfs.OS{}.ReadFile(name)
-	if err != nil {
-		return memory{}, err
-	}
-	var record modeRecord
-	if err := checked.Unmarshal(text, &record); err != nil {
-		return memory{}, fmt.Errorf("%s: %w", name, err)
-	}
+	record, found, err := modeState.Load(dir)
 	mode := slices.Index(modeNames, record.Mode)
 	switch {
-	case record.Version != modeVersion, mode < 0 && record.Mode != unknownMode:
-		return memory{}, fmt.Errorf("%s has version %d and the mode %.20q, which this binary does not support", name, record.Version, record.Mode)
+	case err != nil:
+		return memory{}, err
+	case !found:
+		return memory{}, fs.ErrNotExist
+	case mode < 0 && record.Mode != unknownMode:
+		return memory{}, fmt.Errorf("%s has the mode %.20q, which this binary does not support", modeState.Path(dir), record.Mode)
 	case mode < 0:
 		return memory{floor: record.Index}, nil
 	}
@@ -89,18 +89,11 @@ func readMemory(dir string) (memory, error) {
 }
 
 func writeMemory(dir string, m memory) error {
-	record := modeRecord{Version: modeVersion, Mode: unknownMode, Index: m.floor}
+	record := modeRecord{Mode: unknownMode, Index: m.floor}
 	if m.heard {
 		record.Mode = modeNames[m.mode]
 	}
-	text, err := checked.Marshal(record)
-	if err != nil {
-		return err
-	}
-	if err := (vfs.OS{}).MkdirAll(dir); err != nil {
-		return err
-	}
-	return vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, modeFile), text)
+	return modeState.Save(dir, record)
 }
 
 // saveMemory writes the file. If that fails and the next start would be more permissive, it empties the file, which needs no

@@ -5,14 +5,10 @@ package consulfront
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
-	"path/filepath"
 	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/redirect"
 )
@@ -35,37 +31,29 @@ type record struct {
 	Imported bool `json:",omitempty"`
 }
 
+var moveFile = statefile.File[record]{
+	Name: fileName, Encoding: statefile.Checked, CreatesDir: true,
+	Version: fileVersion, VersionOf: func(v *record) *int { return &v.Version },
+}
+
 // load reads the file. It does not guess the content of a damaged one: with the wrong owner, a handover would remove services.
 func load(dir string) (record, error) {
 	initial := record{Version: fileVersion, Owner: migrateproto.Consul}
 	if dir == "" {
 		return initial, nil
 	}
-	name := filepath.Join(dir, fileName)
-	text, err := vfs.OS{}.ReadFile(name)
-	if errors.Is(err, fs.ErrNotExist) {
-		return initial, nil
-	}
-	if err != nil {
-		return record{}, fmt.Errorf("reading the phase of the move from Consul: %w", err)
-	}
-	r, err := parse(text)
-	if err != nil {
-		return record{}, fmt.Errorf("%s: %w: remove consul_agent from the configuration to keep this node's services, "+
-			"or delete the file to replace them with those of the Consul agent", name, err)
-	}
-	return r, nil
-}
-
-func parse(text []byte) (r record, err error) {
-	err = checked.Unmarshal(text, &r)
+	r, found, err := moveFile.Load(dir)
 	switch {
-	case err != nil:
-		return record{}, err
-	case r.Version != fileVersion:
-		return record{}, fmt.Errorf("this binary does not support version %d", r.Version)
-	case !slices.Contains(phases, r.Move.Phase), r.Owner != migrateproto.Consul && r.Owner != migrateproto.Holdfast:
-		return record{}, fmt.Errorf("this binary does not support the phase %.40q with the owner %.40q", r.Move.Phase, r.Owner)
+	case err != nil && !statefile.IsUnusable(err):
+		return record{}, fmt.Errorf("reading the phase of the move from Consul: %w", err)
+	case err == nil && !found:
+		return initial, nil
+	case err == nil && (!slices.Contains(phases, r.Move.Phase) || r.Owner != migrateproto.Consul && r.Owner != migrateproto.Holdfast):
+		err = fmt.Errorf("%s: this binary does not support the phase %.40q with the owner %.40q", moveFile.Path(dir), r.Move.Phase, r.Owner)
+	}
+	if err != nil {
+		return record{}, fmt.Errorf("%w: remove consul_agent from the configuration to keep this node's services, "+
+			"or delete the file to replace them with those of the Consul agent", err)
 	}
 	return r, nil
 }
@@ -75,14 +63,7 @@ func (r record) store(dir string) error {
 	if dir == "" {
 		return nil
 	}
-	text, err := checked.Marshal(r)
-	if err == nil {
-		err = vfs.OS{}.MkdirAll(dir)
-	}
-	if err == nil {
-		err = vfs.WriteFileAtomic(vfs.OS{}, filepath.Join(dir, fileName), text)
-	}
-	if err != nil {
+	if err := moveFile.Save(dir, r); err != nil {
 		return fmt.Errorf("the node cannot save the phase of the move: %w", err)
 	}
 	return nil

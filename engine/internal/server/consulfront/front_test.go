@@ -492,27 +492,17 @@ func TestImportOnce(t *testing.T) {
 
 func TestDamagedFileIsRefused(t *testing.T) {
 	dir := t.TempDir()
-	for _, r := range []record{{Version: fileVersion + 1, Owner: consul}, {Version: fileVersion, Owner: "other"}} {
-		if err := r.store(dir); err != nil {
+	for _, text := range []string{
+		`{"Version":2,"Move":{"phase":"switched"},"Owner":"consul"}`,
+		`{"Version":1,"Move":{"phase":"switched"},"Owner":"other"}`,
+		`{"Version":1,"Move":{"phase":"other"},"Owner":"consul"}`,
+		``,
+	} {
+		if err := os.WriteFile(filepath.Join(dir, fileName), []byte(text), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if _, err := load(dir); err == nil {
-			t.Errorf("%+v was accepted", r)
+		if _, err := New(Config{Dir: dir}); err == nil {
+			t.Errorf("%q was accepted", text)
 		}
 	}
-	if err := os.WriteFile(filepath.Join(dir, fileName), nil, 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := New(Config{Dir: dir}); err == nil {
-		t.Error("an empty file was accepted")
-	}
-}
-
-func FuzzParse(f *testing.F) {
-	f.Add([]byte(`{"Version":1,"Move":{"phase":"switched","revision":7},"Owner":"holdfast"}`))
-	f.Fuzz(func(t *testing.T, text []byte) {
-		if r, err := parse(text); err == nil && r.Owner != consul && r.Owner != holdfast {
-			t.Errorf("accepted %+v", r)
-		}
-	})
 }

@@ -20,9 +20,9 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 )
 
@@ -102,6 +102,11 @@ func (f *file) empty() bool {
 	return f.Service == nil && len(f.Checks) == 0 && (f.Unverified == nil || f.Unverified.Before.empty())
 }
 
+var fileFormat = statefile.File[file]{
+	Encoding: statefile.Checked,
+	Version:  fileVersion, VersionOf: func(v *file) *int { return &v.Version },
+}
+
 func (a *Agent) fileOf(service string) string {
 	name := nodeFile
 	if service != "" {
@@ -129,13 +134,13 @@ func (a *Agent) readFiles() (map[string]*file, error) {
 		b, err := readFile(a.cfg.FS, name)
 		var f file
 		if err == nil {
-			err = checked.Unmarshal(b, &f)
+			f, err = fileFormat.Decode(b)
 		}
 		switch {
+		case errors.Is(err, statefile.ErrVersion):
+			return nil, fmt.Errorf("%s %w: upgrade it", name, err)
 		case err != nil:
 			return nil, fmt.Errorf("reading a service of this node: %s: %w: remove the file, and register the service again", name, err)
-		case f.Version != fileVersion:
-			return nil, fmt.Errorf("%s has version %d, but this binary supports %d: upgrade it", name, f.Version, fileVersion)
 		case f.Unverified != nil && f.Unverified.Before == nil:
 			return nil, fmt.Errorf("%s is incomplete: remove the file, and register the service again", name)
 		case f.Service != nil:
@@ -231,7 +236,7 @@ func (a *Agent) writeFile(f *file, onSide bool) error {
 		return nil
 	}
 	slices.SortFunc(f.Checks, func(x, y savedCheck) int { return strings.Compare(x.Definition.CheckID, y.Definition.CheckID) })
-	b, err := checked.Marshal(f)
+	b, err := fileFormat.Encode(*f)
 	if err != nil {
 		return err
 	}

@@ -6,6 +6,7 @@ package localstate
 import (
 	"encoding/json"
 	"errors"
+	"fmt"
 	"io/fs"
 	"maps"
 	"math"
@@ -13,7 +14,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checked"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -51,7 +52,7 @@ func (a *Agent) readSide() sideRead {
 	if err != nil {
 		a.cfg.Logger.Warn("a file on the side disk is corrupt: services that changed while the data disk was stalled may be outdated", "file", a.cfg.SideFile, "error", err)
 	}
-	return sideRead{files: slices.DeleteFunc(files, func(f *file) bool { return f == nil || f.Version != fileVersion }), exists: true}
+	return sideRead{files: files, exists: true}
 }
 
 // readSideAtStart is readSide with a timeout. A side disk that fails does not stop the node.
@@ -129,22 +130,26 @@ func (a *Agent) supersedeSideLocked(service string) {
 func encodeSideFile(files []*file) (_ []byte, err error) {
 	all := make([]json.RawMessage, len(files))
 	for i, f := range files {
-		if all[i], err = checked.Marshal(f); err != nil {
+		if all[i], err = fileFormat.Encode(*f); err != nil {
 			return nil, err
 		}
 	}
 	return json.Marshal(all)
 }
 
+// decodeSideFile omits the files of other versions.
 func decodeSideFile(data []byte) ([]*file, error) {
 	var all []json.RawMessage
 	if err := json.Unmarshal(data, &all); err != nil {
 		return nil, err
 	}
-	files := make([]*file, len(all))
-	for i := range all {
-		if err := checked.Unmarshal(all[i], &files[i]); err != nil {
-			return nil, err
+	var files []*file
+	for _, text := range all {
+		switch f, err := fileFormat.Decode(text); {
+		case err == nil:
+			files = append(files, &f)
+		case !errors.Is(err, statefile.ErrVersion):
+			return nil, fmt.Errorf("a service in the file %w", err)
 		}
 	}
 	return files, nil

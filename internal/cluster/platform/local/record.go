@@ -18,8 +18,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/atomicfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -267,18 +267,27 @@ func (l *Local) search() (*record, error) {
 
 func (l *Local) save(rec *record) error {
 	rec.Version = recordVersion
-	err := atomicfile.WriteJSON(l.recordPath(), rec)
+	err := rec.write(l.recordPath())
 	if err == nil {
 		err = os.MkdirAll(l.binDir(), 0o755)
 	}
 	if err == nil {
-		err = atomicfile.WriteJSON(l.copyPath(), rec)
+		err = rec.write(l.copyPath())
 	}
 	if err != nil {
 		return l.failed("record the cluster", err)
 	}
 	rec.Stale = false
 	return nil
+}
+
+// write replaces the file at path. decodeRecord reads it, because it also accepts earlier versions.
+func (r *record) write(path string) error {
+	file := statefile.File[record]{
+		Name: filepath.Base(path), Encoding: statefile.Indented,
+		Version: recordVersion, VersionOf: func(v *record) *int { return &v.Version },
+	}
+	return file.Save(filepath.Dir(path), *r)
 }
 
 // merge returns the record for c, given the existing record or nil. It rejects unsupported changes. New nodes have no

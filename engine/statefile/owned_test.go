@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package atomicfile
+package statefile
 
 import (
 	"io/fs"
@@ -13,7 +13,7 @@ import (
 
 // Write sets the content, owner and mode regardless of what existed before: an older file, the remains of an
 // interrupted write, or a symbolic link, which is not followed.
-func TestWrite(t *testing.T) {
+func TestWriteOwned(t *testing.T) {
 	dir := t.TempDir()
 	path, target := filepath.Join(dir, "file"), filepath.Join(dir, "target")
 	owner := Mine(0o640)
@@ -27,7 +27,7 @@ func TestWrite(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, text := range []string{"one", "two"} {
-		if err := Write(path, []byte(text), owner); err != nil {
+		if err := WriteOwned(path, []byte(text), owner); err != nil {
 			t.Fatal(err)
 		}
 		got, err := os.ReadFile(path)
@@ -42,7 +42,7 @@ func TestWrite(t *testing.T) {
 	if err := os.Mkdir(filepath.Join(dir, "d"), 0o700); err != nil {
 		t.Fatal(err)
 	}
-	if err := Write(filepath.Join(dir, "d"), nil, owner); err == nil {
+	if err := WriteOwned(filepath.Join(dir, "d"), nil, owner); err == nil {
 		t.Error("a directory was replaced")
 	}
 	left, err := os.ReadDir(dir)
