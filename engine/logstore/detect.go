@@ -75,22 +75,38 @@ func Detect(dir string) (b Backend, found bool, err error) {
 // checkNotEmptied rejects an empty database if the lock file shows that a log was open here before. The database was
 // complete then, so it has been truncated or zeroed, and a new log would lose votes and entries.
 func checkNotEmptied(dir string) error {
-	exists := func(path string) bool {
-		_, err := os.Stat(path)
-		return err == nil
-	}
-	if !exists(filepath.Join(dir, lockName)) {
-		return nil
+	if found, err := fileExists(filepath.Join(dir, lockName)); !found {
+		return err
 	}
 	if _, found, err := Detect(dir); err != nil || found {
-		return nil //nolint:nilerr // the caller runs Detect under the lock
+		return failedRead(err) // the caller runs Detect again under the lock, and reports what it finds
 	}
 	for _, path := range []string{filepath.Join(dir, boltstore.FileName), filepath.Join(dir, walstore.DirName, walstore.MetaFileName)} {
-		if exists(path) {
+		switch found, err := fileExists(path); {
+		case err != nil:
+			return err
+		case found:
 			return vfs.Corrupt(path, "%w: it is empty, but a log was open here before", ErrIncomplete)
 		}
 	}
 	return nil
+}
+
+// failedRead returns err if it is that of a call to the file system, and otherwise nil.
+func failedRead(err error) error {
+	if _, failed := errors.AsType[*fs.PathError](err); failed {
+		return err
+	}
+	return nil
+}
+
+// fileExists returns an error if it cannot tell.
+func fileExists(path string) (bool, error) {
+	_, err := os.Stat(path)
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, vfs.ReadError(path, err)
 }
 
 // emptyLimit is the size above which a database is assumed to hold data. Both databases write nonzero bytes before they

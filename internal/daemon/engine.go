@@ -122,7 +122,10 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 		telemetry.Process().FollowConsul()
 	}
 	listed := c
-	c = chooseName(c)
+	c, err = chooseName(c)
+	if err != nil {
+		return err
+	}
 	onLogStall := newLogStallPolicy(env.Getenv)
 	sinks, stalled, err := openLogs(env, c, onLogStall)
 	if err != nil {
@@ -161,7 +164,10 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 		if again {
 			switch next, err := p.loadAgain(); {
 			case err == nil:
-				listed, c = next, chooseName(next)
+				listed = next
+				if c, err = chooseName(next); err != nil {
+					return err
+				}
 			case c.Client == nil:
 				return err
 			default: // nothing was wrong with the node itself

@@ -7,6 +7,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
+	"fmt"
 	"os"
 	"slices"
 
@@ -28,11 +29,16 @@ import (
 // errListed means that the cluster names a server after its position in retry_join.
 var errListed = errors.New("the cluster names its servers by their addresses")
 
-// chooseName returns the configuration with the name that the node runs under.
-func chooseName(c *config.Config) *config.Config {
+// chooseName returns the configuration with the name that the node runs under. With an error, it returns c.
+func chooseName(c *config.Config) (*config.Config, error) {
 	if c.Client != nil {
 		return chooseClientName(c, machineID())
 	}
+	return chooseServerName(c), nil
+}
+
+// chooseServerName is chooseName for a server. A store refuses a wrong name, so an identity that cannot be read does no harm.
+func chooseServerName(c *config.Config) *config.Config {
 	id, err := readIdentity(c.Stores[0].Path)
 	switch {
 	case err == nil && id.Node == c.Node:
@@ -113,28 +119,32 @@ func machineID() string {
 	return hex.EncodeToString(sum[:8])
 }
 
-func readName(dir string) savedName {
+// readName returns an error only for a failed read.
+func readName(dir string) (savedName, error) {
 	saved, _, err := nameState.Load(dir)
-	if err != nil || nodename.Check(saved.Node) != nil {
-		return savedName{}
+	if err != nil && !statefile.IsUnusable(err) {
+		return savedName{}, fmt.Errorf("reading the name of this node: %w: set node_name, or delete the file to use the host name", err)
 	}
-	return saved
+	if nodename.Check(saved.Node) != nil {
+		return savedName{}, nil
+	}
+	return saved, nil
 }
 
 // chooseClientName is chooseName for a client node.
-func chooseClientName(c *config.Config, machine string) *config.Config {
+func chooseClientName(c *config.Config, machine string) (*config.Config, error) {
 	if !c.DefaultName || c.Client.Dir == "" {
-		return c
+		return c, nil
 	}
-	saved := readName(c.Client.Dir)
-	if saved.Machine != machine || saved.Node == c.Node {
-		return c
+	saved, err := readName(c.Client.Dir)
+	if err != nil || saved.Machine != machine || saved.Node == c.Node {
+		return c, err
 	}
 	kept := c.WithName(saved.Node)
 	if certifiedOnly(c, kept) {
-		return c
+		return c, nil
 	}
-	return kept
+	return kept, nil
 }
 
 // recordName writes nameFile for a client node that has started under a default name.
@@ -151,8 +161,8 @@ func recordName(c *config.Config, log hclog.Logger) {
 }
 
 func writeName(dir string, name savedName) error {
-	if readName(dir) == name {
-		return nil
+	if saved, err := readName(dir); err != nil || saved == name {
+		return err
 	}
 	return nameState.Save(dir, name)
 }

@@ -4,11 +4,14 @@
 package daemon
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
 
 func TestClientNodeKeepsItsName(t *testing.T) {
@@ -34,7 +37,15 @@ func TestClientNodeKeepsItsName(t *testing.T) {
 			return c
 		}
 		want := load(tc.configured)
-		got := chooseClientName(want, tc.machine)
+		heal := iohook.Install(dir, func(iohook.Call) error { return syscall.EIO })
+		if _, err := chooseClientName(want, tc.machine); errors.Is(err, syscall.EIO) != (tc.configured == "") {
+			t.Errorf("%s, while the file cannot be read: %v", tc.name, err)
+		}
+		heal()
+		got, err := chooseClientName(want, tc.machine)
+		if err != nil {
+			t.Fatal(err)
+		}
 		if tc.kept {
 			want = load("former")
 		}

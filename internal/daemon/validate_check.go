@@ -36,7 +36,7 @@ func (l *loader) check(said *config.Source) (*config.Config, error) {
 	if incomplete != nil {
 		return c, incomplete
 	}
-	c = chooseName(c)
+	c, _ = chooseName(c) // whoever validates may not be allowed to read the data directory
 	err := l.checkCertificates(c)
 	if cannotIssue := checkIssuer(c); cannotIssue != nil {
 		for _, key := range []string{"auto_encrypt.allow_tls", "auto_encrypt.cert_ttl", "auto_encrypt.ca_key_file"} {
@@ -163,7 +163,8 @@ func (l *loader) certificateErrors(said *config.Source, c *config.Config) []erro
 	if err != nil {
 		return []error{err}
 	}
-	return []error{l.checkCertificates(chooseName(c))}
+	c, _ = chooseName(c) // whoever validates may not be allowed to read the data directory
+	return []error{l.checkCertificates(c)}
 }
 
 func (l *loader) setsFlag(key string) bool {

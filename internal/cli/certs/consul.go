@@ -15,6 +15,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -119,7 +120,7 @@ func (o *consulCert) run(context.Context) error {
 	fmt.Fprintf(o.env.Stdout, "==> Using %s and %s\n", caFile, keyFile)
 	for n := 0; ; n++ {
 		base := fmt.Sprintf("%s-%s-%s-%d", o.datacenter, role, o.domain, n)
-		if !pairExists(base) {
+		if exists, _ := pairExists(base); !exists { // issuePair reports an error
 			return issuePair(o.env, base, template, o.days, &ca)
 		}
 	}
@@ -152,10 +153,13 @@ func (o *consulCert) template(role string) (*x509.Certificate, error) {
 	return t, nil
 }
 
-func pairExists(base string) bool {
-	_, noCert := os.Lstat(base + ".pem")
-	_, noKey := os.Lstat(base + "-key.pem")
-	return noCert == nil || noKey == nil
+func pairExists(base string) (bool, error) {
+	for _, name := range []string{base + ".pem", base + "-key.pem"} {
+		if _, err := os.Lstat(name); !errors.Is(err, fs.ErrNotExist) {
+			return err == nil, err
+		}
+	}
+	return false, nil
 }
 
 // issuePair writes a new key and its certificate, which is self-signed if ca is nil.
@@ -163,7 +167,10 @@ func issuePair(env *command.Env, base string, template *x509.Certificate, days i
 	if days < 1 {
 		return command.Usage("-days %d: must be at least 1", days)
 	}
-	if pairExists(base) {
+	switch exists, err := pairExists(base); {
+	case err != nil:
+		return err
+	case exists:
 		return command.Refuse(base+".pem or its key already exists", "Use the existing files, or another directory.")
 	}
 	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)

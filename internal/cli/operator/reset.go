@@ -10,10 +10,12 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -91,7 +93,7 @@ func (r *reset) run(ctx context.Context, path string) error {
 	if err := os.Rename(path, aside); err != nil {
 		return command.Refuse(err.Error(), "If it is a mount point, attach a blank disk to the server, and apply the cluster or run `holdfast agent replace-store`.")
 	}
-	if _, err := os.Stat(r.dir); err != nil { // the node has no agent
+	if _, err := os.Stat(r.dir); errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // the node has no agent
 		fmt.Fprintln(r.Env.Stdout, r.Env.Hint("Start the engine as usual: it recreates the store. holdfast status shows when the server becomes a voter."))
 		return nil
 	}

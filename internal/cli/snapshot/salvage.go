@@ -73,6 +73,8 @@ func (o *snapshotSalvage) run(ctx context.Context, args []string) error {
 	}
 	if _, err := os.Lstat(file); err == nil { // it may be the last backup, or a store
 		return command.Refuse(file+" already exists", "Specify a new file as the last argument.")
+	} else if !errors.Is(err, fs.ErrNotExist) {
+		return err
 	}
 	printable.Fprintf(o.env.Stderr, "Reading %s\n", strings.Join(paths, ", "))
 	found, err := node.Salvage(ctx, node.SalvageOptions{Paths: paths, Sides: o.sides, File: file})

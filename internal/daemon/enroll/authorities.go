@@ -30,14 +30,14 @@ type authorities struct {
 func authoritiesFile(d pki.Dir) string { return filepath.Join(string(d), "authorities.crt") }
 
 // readAuthorities returns the authorities that a node has stored. It learns them again if the file is damaged.
-func readAuthorities(d pki.Dir) (all authority.List) {
-	certs, _ := pki.ReadCerts(authoritiesFile(d))
+func readAuthorities(d pki.Dir) (all authority.List, err error) {
+	certs, err := pki.ReadCerts(authoritiesFile(d))
 	for _, cert := range certs {
 		if a, err := authority.Parse(cert.Raw); err == nil {
 			all = append(all, a)
 		}
 	}
-	return all
+	return all, failedRead(err)
 }
 
 // receiveOffer reads the first message of a server. One of an earlier release sends none, and has no authorities.

@@ -85,7 +85,9 @@ func Start(ctx context.Context, o Options) (*Keeper, error) {
 	if err := k.openKey(); err != nil {
 		return nil, err
 	}
-	k.known.list = readAuthorities(o.Dir)
+	if k.known.list, err = readAuthorities(o.Dir); err != nil {
+		return nil, err
+	}
 	k.recallServerCheck()
 	if k.renew = k.load(nil, nil) == nil; k.renew {
 		return k, nil
@@ -114,11 +116,9 @@ func (k *Keeper) openKey() error {
 	}
 	files := k.opts.Dir.Node()
 	key, err := pki.ReadKey(files.Key)
-	cloned := false
-	if certs, err := pki.ReadCerts(files.Cert); err == nil {
-		cas := slices.Concat(k.loadCAs(k.opts.Dir.CA()), k.loadCAs(k.opts.CAFile))
-		id, _, _ := k.opts.TLS.Scope.Identify(certs[0], cas) // an error yields the zero identity, which also counts as another node's
-		cloned = id.Name != k.identity.Name || id.Cluster != "" && k.identity.Cluster != "" && id.Cluster != k.identity.Cluster
+	cloned, unread := k.isCloned()
+	if unread != nil {
+		return unread
 	}
 	if cloned || errors.Is(err, fs.ErrNotExist) {
 		if key, err = pki.NewKey(); err == nil {
@@ -135,6 +135,33 @@ func (k *Keeper) openKey() error {
 	k.keyID = enrollproto.KeyID(public)
 	k.csr, err = pki.NewRequest(key)
 	return err
+}
+
+// isCloned reports whether the stored certificate is another node's. It returns an error only for a failed read.
+func (k *Keeper) isCloned() (bool, error) {
+	certs, err := pki.ReadCerts(k.opts.Dir.Node().Cert)
+	if err != nil {
+		return false, failedRead(err)
+	}
+	var cas []*x509.Certificate
+	for _, path := range []string{k.opts.Dir.CA(), k.opts.CAFile} {
+		t, err := k.opts.TLS.Scope.LoadTrust(path, k.identity.Cluster, time.Now())
+		if err == nil {
+			cas = append(cas, t.CAs...)
+		} else if failedRead(err) != nil {
+			return false, err
+		}
+	}
+	id, _, _ := k.opts.TLS.Scope.Identify(certs[0], cas) // an error yields the zero identity, which also counts as another node's
+	return id.Name != k.identity.Name || id.Cluster != "" && k.identity.Cluster != "" && id.Cluster != k.identity.Cluster, nil
+}
+
+// failedRead returns err if a file could not be read, and nil if it is missing or its content is refused.
+func failedRead(err error) error {
+	if _, failed := errors.AsType[*fs.PathError](err); failed && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	return nil
 }
 
 // loadCAs returns the valid CAs in a file, or nil if the file is refused.

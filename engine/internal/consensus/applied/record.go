@@ -37,6 +37,9 @@ const (
 var (
 	castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
+	// ErrUnread is returned if the file could not be read for a reason that says nothing about it, such as a lack of descriptors.
+	ErrUnread = errors.New("cannot read which entries this server has applied")
+
 	errRecord = errors.New("it is damaged, or was written by another version or for another server ID")
 )
 
@@ -77,12 +80,14 @@ func (f File) decode(b []byte) (record, error) {
 
 // read returns an empty record if the file does not exist.
 func (f File) read() (record, error) {
-	b, err := vfs.OS{}.ReadFile(f.path())
-	if errors.Is(err, fs.ErrNotExist) {
+	b, err := vfs.ReadAll(vfs.OS{}.Open, f.path())
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
 		return record{}, nil
-	}
-	if err != nil {
+	case errors.Is(err, vfs.ErrCorrupt):
 		return record{}, err
+	case err != nil:
+		return record{}, fmt.Errorf("%w: %w", ErrUnread, err)
 	}
 	r, err := f.decode(b)
 	if err != nil {

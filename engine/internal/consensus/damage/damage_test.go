@@ -9,6 +9,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"syscall"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -106,7 +107,11 @@ func TestKeep(t *testing.T) {
 		t.Fatal(err)
 	}
 	for _, name := range []string{"1.wal", "raft.db"} {
-		if kept, err := os.ReadFile(filepath.Join(ListEvidence(store)[0], name)); string(kept) != "bad" {
+		dirs, err := ListEvidence(store)
+		if err != nil {
+			t.Fatal(err)
+		}
+		if kept, err := os.ReadFile(filepath.Join(dirs[0], name)); string(kept) != "bad" {
 			t.Errorf("%s is kept as %q, %v", name, kept, err)
 		}
 	}
@@ -124,4 +129,17 @@ func FuzzCondemned(f *testing.F) {
 			t.Errorf("a partition with a record is not condemned: %v", err)
 		}
 	})
+}
+
+func TestUnlistedEvidencePreventsARepair(t *testing.T) {
+	store := t.TempDir()
+	if err := CheckRecurring(store); err != nil {
+		t.Errorf("without evidence: %v", err)
+	}
+	if err := os.Symlink(EvidenceDir, filepath.Join(store, EvidenceDir)); err != nil {
+		t.Fatal(err)
+	}
+	if err := CheckRecurring(store); !errors.Is(err, syscall.ELOOP) {
+		t.Errorf("with a directory that cannot be listed: %v", err)
+	}
 }

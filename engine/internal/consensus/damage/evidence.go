@@ -10,6 +10,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"syscall"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -28,9 +29,13 @@ const MaxEvidence = 16
 // ErrRecurring means that a store has MaxEvidence directories of evidence.
 var ErrRecurring = errors.New("the disk keeps corrupting files")
 
-// CheckRecurring returns ErrRecurring if a store must not keep more evidence.
+// CheckRecurring returns ErrRecurring if a store must not keep more evidence, and another error if that is unknown.
 func CheckRecurring(store string) error {
-	if n := len(ListEvidence(store)); n >= MaxEvidence {
+	dirs, err := ListEvidence(store)
+	if err != nil {
+		return fmt.Errorf("counting the earlier repairs: %w", err)
+	}
+	if n := len(dirs); n >= MaxEvidence {
 		return fmt.Errorf("%w: %s records %d earlier repairs", ErrRecurring, filepath.Join(store, EvidenceDir), n)
 	}
 	return nil
@@ -69,12 +74,15 @@ func (e Evidence) OnSide() bool {
 }
 
 // ListEvidence returns the directories of evidence in a store, the oldest first.
-func ListEvidence(store string) (dirs []string) {
-	entries, _ := os.ReadDir(filepath.Join(store, EvidenceDir)) // it usually does not exist
+func ListEvidence(store string) (dirs []string, err error) {
+	entries, err := os.ReadDir(filepath.Join(store, EvidenceDir))
+	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) {
+		return nil, nil
+	}
 	for _, e := range entries {
 		dirs = append(dirs, filepath.Join(store, EvidenceDir, e.Name()))
 	}
-	return dirs
+	return dirs, err
 }
 
 // PathFor creates the directory, and returns the name that path gets in it.

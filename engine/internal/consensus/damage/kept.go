@@ -60,7 +60,8 @@ func isStamp(s string) bool {
 
 // KeptInStore returns a partition's evidence on its data disk. It omits what it cannot list.
 func KeptInStore(store, partition string) (kept []KeptFile) {
-	for _, dir := range ListEvidence(store) {
+	dirs, _ := ListEvidence(store) // what is omitted is not deleted
+	for _, dir := range dirs {
 		stamp, ok := strings.CutSuffix(filepath.Base(dir), "-"+partition)
 		if !ok || !isStamp(stamp) {
 			continue

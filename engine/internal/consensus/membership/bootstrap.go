@@ -9,6 +9,7 @@ import (
 	"encoding/hex"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"os"
 	"path/filepath"
@@ -77,12 +78,17 @@ func (m *Manager) recordLoss() {
 	if log.WasJoining() {
 		return
 	}
-	_, err := os.Stat(filepath.Join(log.Dir, lineage.FileName))
-	named := slices.ContainsFunc(damage.ListEvidence(log.StorePath), func(dir string) bool { return !damage.Evidence(dir).OnSide() })
-	if err != nil || named { // repeated starts must not add up to damage.MaxEvidence
+	if _, err := os.Stat(filepath.Join(log.Dir, lineage.FileName)); errors.Is(err, fs.ErrNotExist) {
 		return
 	}
-	if err := damage.EvidenceOf(log.StorePath, log.Partition, time.Now()).Record(log.Dir); err != nil {
+	dirs, err := damage.ListEvidence(log.StorePath)
+	if slices.ContainsFunc(dirs, func(dir string) bool { return !damage.Evidence(dir).OnSide() }) {
+		return // repeated starts must not add up to damage.MaxEvidence
+	}
+	if err == nil {
+		err = damage.EvidenceOf(log.StorePath, log.Partition, time.Now()).Record(log.Dir)
+	}
+	if err != nil {
 		m.r.Logger().Warn("could not record the loss of the log", "error", err)
 	}
 }

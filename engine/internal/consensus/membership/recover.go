@@ -82,7 +82,11 @@ func (l *lineageTracker) disarmLeftover() error {
 		return err
 	}
 	leftover := &peersRequest{path: filepath.Join(filepath.Dir(l.m.r.Log().Dir), peersFile)}
-	if _, err := os.Stat(leftover.path); err == nil {
+	_, err := os.Stat(leftover.path)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err == nil {
 		l.m.log.Error("ignoring a peers.json from before the upgrade: to recover with it, remove the suffix and restart", "renamed_to", leftover.path+unusedSuffix)
 		if err := leftover.dispose(markUnused); err != nil {
 			return err

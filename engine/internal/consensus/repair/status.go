@@ -90,7 +90,11 @@ func (p *Repairer) setState(state api.RepairState, obstacle error, next string) 
 }
 
 func (p *Repairer) listEvidence() {
-	dirs := damage.ListEvidence(p.r.Log().StorePath)
+	dirs, err := damage.ListEvidence(p.r.Log().StorePath)
+	if err != nil {
+		p.log.Warn("cannot list the evidence of repairs: the status may be outdated", "error", err)
+		return
+	}
 	var sources []string
 	for _, dir := range dirs {
 		sources = append(sources, p.sourceOf(damage.Evidence(dir)))

@@ -62,7 +62,9 @@ func (r *Replica) Start(id string, peers Peers) error {
 			return err
 		}
 	}
-	r.loadApplied()
+	if err := r.loadApplied(); err != nil {
+		return err
+	}
 	self := peernet.Peer{ID: id, Addr: o.Address}
 	o.Endpoint.Remember(self)
 	ahead := raftnet.NewAheadLog(o.Log.Log, raft.ServerID(id), r.running.Load)

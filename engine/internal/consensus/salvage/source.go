@@ -81,7 +81,8 @@ func rootOf(partition string) string {
 
 // setAside returns the other copies of the partition that repairs have kept in its store.
 func (s source) setAside() (dirs []string) {
-	for _, evidence := range damage.ListEvidence(s.root) {
+	all, _ := damage.ListEvidence(s.root) // they are only suggested, and a salvage must succeed on a failing disk
+	for _, evidence := range all {
 		dir := filepath.Join(evidence, s.name())
 		if _, err := os.Stat(dir); err == nil && dir != s.dir {
 			dirs = append(dirs, dir)

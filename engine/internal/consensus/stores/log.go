@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 	"sync/atomic"
 	"time"
@@ -62,7 +63,11 @@ func (set *Set) OpenLog(ctx context.Context, clock *Deadline, i int) (*Log, erro
 	if err := (vfs.OS{}).MkdirAll(l.Dir); err != nil {
 		return nil, err
 	}
-	_, l.Existed, _ = logstore.Detect(l.Dir) // Open reports an error
+	_, existed, detectErr := logstore.Detect(l.Dir)
+	if _, failed := errors.AsType[*fs.PathError](detectErr); failed && !errors.Is(detectErr, vfs.ErrCorrupt) {
+		return nil, detectErr // Open reports the other errors, which do not go away
+	}
+	l.Existed = existed
 	budget := l.planStart()
 	segmentMB := min(cmp.Or(cfg.LogStore.WAL.SegmentSizeMB, logstore.DefaultWALSegmentSizeMB), int(budget.Segment>>20))
 	opts := logstore.Options{

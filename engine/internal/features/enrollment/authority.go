@@ -121,7 +121,11 @@ func (a *Authority) maintain(ctx context.Context) error {
 	a.noteOpen(signs && terms.Open && !a.opts.EncryptsGossip && a.admitsAnonymous(ctx))
 	state := a.opts.Replica.State()
 	if a.held == nil {
-		a.held = new(readKey(a.opts.Dir))
+		held, err := readKey(a.opts.Dir)
+		if err != nil {
+			return err
+		}
+		a.held = &held
 	}
 	now := time.Now()
 	set := state.Settings().Set // before the servers, which then include that of every authority

@@ -7,7 +7,9 @@ import (
 	"crypto/ecdsa"
 	"crypto/x509"
 	"encoding/pem"
+	"errors"
 	"fmt"
+	"io/fs"
 	"path/filepath"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -23,11 +25,20 @@ type heldKey struct {
 	key *ecdsa.PrivateKey
 }
 
-// readKey returns no key if the file is missing or damaged, because the server then creates another authority.
-func readKey(dir string) heldKey {
+// readKey returns no key if the file is missing or damaged, because the server then creates another authority. A failed read
+// shows neither, so it is an error.
+func readKey(dir string) (heldKey, error) {
 	text, err := vfs.OS{}.ReadFile(filepath.Join(dir, KeyFile))
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return heldKey{}, fmt.Errorf("reading the key of its authority: %w: if that persists, delete the file to create another authority", err)
+	}
+	return parseKey(text), nil
+}
+
+// parseKey returns no key unless text has a valid one.
+func parseKey(text []byte) heldKey {
 	block, _ := pem.Decode(text)
-	if err != nil || block == nil {
+	if block == nil {
 		return heldKey{}
 	}
 	parsed, err := x509.ParsePKCS8PrivateKey(block.Bytes)

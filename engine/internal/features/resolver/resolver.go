@@ -5,6 +5,8 @@ package resolver
 
 import (
 	"context"
+	"errors"
+	"io/fs"
 	"path/filepath"
 	"strconv"
 	"strings"
@@ -244,6 +246,9 @@ func (a *Resolver) Again() (number uint64, forget func()) {
 		number, err = strconv.ParseUint(strings.TrimSpace(string(b)), 10, 64)
 	}
 	if err != nil {
+		if !errors.Is(err, fs.ErrNotExist) {
+			a.opts.Logger.Warn("cannot read the file that allows another ACL bootstrap", "file", path, "error", err)
+		}
 		return 0, func() {}
 	}
 	return number, func() {

@@ -16,7 +16,7 @@ import (
 //
 //	{"version": 1, "left": false, "members": [{"name": "b", "address": "10.0.0.2:8300"}], "obeys_outgoing": true}
 //
-// It is replaced atomically. A corrupt file is treated as missing.
+// It is replaced atomically. A corrupt file is treated as missing. One that cannot be read is not replaced.
 const MemoryFile = "members.json"
 
 const memoryVersion = 1
@@ -55,25 +55,33 @@ func (s Seed) String() string {
 }
 
 // RememberedAddresses returns the addresses in the MemoryFile of dir. A node that left has none, unless it is to rejoin.
-func RememberedAddresses(dir string, rejoin bool) (all []string) {
-	if dir == "" {
-		return nil
+func RememberedAddresses(dir string, rejoin bool) (all []string, err error) {
+	m, err := recallMembers(dir)
+	if m.Left && !rejoin {
+		return nil, nil
 	}
-	if m, err := loadMembers(dir); err == nil && (!m.Left || rejoin) { // the pool logs the error
-		for _, s := range m.Members {
-			all = append(all, s.Address)
-		}
+	for _, s := range m.Members {
+		all = append(all, s.Address)
 	}
-	return all
+	return all, err
 }
 
 // IgnoredOutgoing reports whether the node in dir has so far encrypted its gossip whatever Config.SendUnencrypted was.
-func IgnoredOutgoing(dir string) bool {
+func IgnoredOutgoing(dir string) (bool, error) {
+	m, err := recallMembers(dir)
+	return len(m.Members) > 0 && !m.ObeysOutgoing, err
+}
+
+// recallMembers returns an error only for a failed read. The pool logs why a content is unusable.
+func recallMembers(dir string) (savedMembers, error) {
 	if dir == "" {
-		return false
+		return savedMembers{}, nil
 	}
-	m, _ := loadMembers(dir) // the pool logs the error
-	return len(m.Members) > 0 && !m.ObeysOutgoing
+	m, err := loadMembers(dir)
+	if err != nil && !statefile.IsUnusable(err) {
+		return savedMembers{}, fmt.Errorf("reading the saved member list: %w: if that persists, delete the file", err)
+	}
+	return m, nil
 }
 
 // maxMemory is the maximum size of MemoryFile in bytes.

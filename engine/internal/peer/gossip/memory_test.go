@@ -4,12 +4,19 @@
 package gossip
 
 import (
+	"errors"
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
+	"testing/synctest"
+	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
 
 func TestMemory(t *testing.T) {
@@ -32,4 +39,36 @@ func TestMemory(t *testing.T) {
 			t.Errorf("%s: %v %v", name, m, err)
 		}
 	}
+}
+
+func TestUnreadableMemoryIsNotMissing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		want := []Seed{{"b", "127.0.0.2:8300"}}
+		if err := memoryFile.Save(dir, savedMembers{Members: want}); err != nil {
+			t.Fatal(err)
+		}
+		heal := iohook.Install(dir, func(c iohook.Call) error {
+			if c.Op != iohook.Read {
+				t.Errorf("%s %s, although the file could not be read", c.Op, c.Path)
+			}
+			return syscall.EIO
+		})
+		if _, err := RememberedAddresses(dir, false); !errors.Is(err, syscall.EIO) {
+			t.Errorf("RememberedAddresses: %v", err)
+		}
+		if _, err := IgnoredOutgoing(dir); !errors.Is(err, syscall.EIO) {
+			t.Errorf("IgnoredOutgoing: %v", err)
+		}
+
+		p := &Pool{cfg: Config{Dir: dir, Probe: time.Second}, log: hclog.NewNullLogger(), stop: make(chan struct{})}
+		go p.saveMembers()
+		defer close(p.stop)
+		synctest.Sleep(3 * time.Second)
+		heal()
+		synctest.Sleep(2 * time.Second)
+		if got := p.savedSeeds(); !cmp.Equal(got, want) {
+			t.Errorf("once the file is readable, the pool has %v, want %v", got, want)
+		}
+	})
 }

@@ -22,6 +22,8 @@ import (
 	"github.com/hashicorp/memberlist"
 	"github.com/hashicorp/serf/coordinate"
 	"github.com/hashicorp/serf/serf"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 )
 
 // Config configures a Pool.
@@ -415,6 +417,13 @@ func (p *Pool) saveMembers() {
 	saved, err := loadMembers(p.cfg.Dir)
 	if err != nil {
 		p.log.Warn("cannot read the saved member list: using the configured addresses to discover members", "error", err)
+	}
+	for err != nil && !statefile.IsUnusable(err) { // the file may be intact, so it must not be replaced
+		p.known.Store(&savedMembers{})
+		if !p.pause(p.cfg.Probe) {
+			return
+		}
+		saved, err = loadMembers(p.cfg.Dir)
 	}
 	known := saved
 	p.known.Store(&known)

@@ -94,7 +94,7 @@ type Client struct {
 
 	joined      atomic.Pointer[string]       // the address of the last JoinCluster
 	retry       chan struct{}                // from JoinCluster to run; depth 1; never closed
-	remembered  func() []string              // the members' addresses from before the start
+	remembered  []string                     // the members' addresses from before the start
 	known       atomic.Pointer[knownCluster] // the node's cluster; only run changes it, and only before it tracks the servers
 	doubt       atomic.Pointer[doubt]        // about another cluster that the last survey has found
 	refused     chan struct{}                // from dial to watchForRebuild; depth 1; never closed
@@ -115,7 +115,6 @@ func Start(o Options) (*Client, error) {
 	o.StateDir = o.Dir
 	c := &Client{cfg: o, log: o.Logger, started: time.Now(), front: frontend.New(o.Options), origin: rand.Uint64() | 1, window: forward.NewWindow()}
 	c.retry, c.refused, c.listChanged = make(chan struct{}, 1), make(chan struct{}, 1), make(chan struct{}, 1)
-	c.remembered = sync.OnceValue(func() []string { return gossip.RememberedAddresses(o.Dir, o.Gossip.RejoinAfterLeave) })
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	if err := c.start(); err != nil {
 		return nil, errors.Join(err, c.Shutdown(context.Background()))
@@ -135,7 +134,9 @@ func (c *Client) start() error {
 	}
 	c.access = &tokenCache{owner: c.cfg.OwnerToken, node: c.cfg.Node, config: c.cfg.Restrictions.ACL}
 	c.rememberMode()
-	c.recallCluster()
+	if err := c.recallCluster(); err != nil {
+		return err
+	}
 	c.servers = &relay.Members{Node: c.cfg.Node, Seeds: c.seeds, Gossiped: c.gossipedServers, OnChange: func() { notify(c.listChanged) }}
 	transport := relay.NewTransport(c.ctx, c.dial)
 	c.relay = &relay.Relay{

@@ -22,7 +22,7 @@ import (
 
 // AwaitsJoin implements wiring.Client.
 func (c *Client) AwaitsJoin() bool {
-	return c.cfg.Gossip.AwaitJoin && c.joined.Load() == nil && len(c.remembered()) == 0
+	return c.cfg.Gossip.AwaitJoin && c.joined.Load() == nil && len(c.remembered) == 0
 }
 
 // JoinCluster implements wiring.Client. If the server has no cluster yet, the node joins as soon as it has one.

@@ -19,7 +19,7 @@ import (
 //	{"version": 1, "cluster_id": "…", "servers": ["10.0.0.2:8300"], "names": {"10.0.0.2:8300": "b"}, "configured": ["10.0.0.1:8300"],
 //	 "retry_join_sha256": "…", "datacenter": "dc1", "served_at": "…", "moved": {"from": "…", "at": "…", "because": "…"}}
 //
-// It is replaced atomically. A damaged file is treated as missing.
+// It is replaced atomically. A damaged file is treated as missing, but a failed read prevents the start.
 const knownFile = "known-cluster.json"
 
 var knownState = statefile.File[knownCluster]{

@@ -5,19 +5,30 @@ package clientnode
 
 import (
 	"cmp"
+	"fmt"
 	"maps"
 	"path/filepath"
 	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 )
 
-// recallCluster reads knownFile, and makes the servers of any other cluster refuse the node.
-func (c *Client) recallCluster() {
+// recallCluster reads knownFile, and makes the servers of any other cluster refuse the node. It fails if a file
+// cannot be read, because a node that has forgotten its cluster would join any.
+func (c *Client) recallCluster() error {
 	known, err := readKnown(c.cfg.Dir)
-	if err != nil {
+	switch {
+	case statefile.IsUnusable(err):
 		c.log.Warn("cannot read the former list of servers: this node needs a server of retry_join", "error", err)
+	case err != nil:
+		return fmt.Errorf("reading the cluster of this node: %w: if that persists, delete the file, and the node relies on retry_join", err)
+	}
+	c.remembered, err = gossip.RememberedAddresses(c.cfg.Dir, c.cfg.Gossip.RejoinAfterLeave)
+	if err != nil {
+		return err
 	}
 	c.saved = known
 	if known.ServedAt.After(c.started) { // the clock was set back
@@ -32,6 +43,7 @@ func (c *Client) recallCluster() {
 	}
 	c.known.Store(&known)
 	c.front.Mux().SetClusterID(known.ID)
+	return nil
 }
 
 func (c *Client) knownPath() string { return filepath.Join(c.cfg.Dir, knownFile) }

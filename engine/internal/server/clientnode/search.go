@@ -41,7 +41,7 @@ func (c *Client) configured(ctx context.Context) []string {
 		all = append([]string{*joined}, all...)
 	}
 	if len(all) == 0 && c.cfg.Gossip.AwaitJoin && c.known.Load().ID == "" {
-		return c.remembered()
+		return c.remembered
 	}
 	return all
 }

@@ -74,8 +74,13 @@ func (f *Frontend) PrepareKey() error {
 	if g == nil || len(g.Key) == 0 {
 		return nil
 	}
-	if g.SendUnencrypted && gossip.IgnoredOutgoing(f.opts.StateDir) {
-		return errStopsEncrypting
+	if g.SendUnencrypted {
+		switch ignored, err := gossip.IgnoredOutgoing(f.opts.StateDir); {
+		case err != nil:
+			return err
+		case ignored:
+			return errStopsEncrypting
+		}
 	}
 	if f.proof != peernet.NoProof {
 		_, _ = f.gossipKeys() // each handshake reports the error

@@ -112,7 +112,7 @@ func (l *Local) Remove(ctx context.Context, id, pool, node string, progress func
 	if _, there := rec.Nodes[node]; !there || rec.ID != id {
 		return nil
 	}
-	if err := platform.CheckPool(node, l.poolOf(rec, node), pool); err != nil {
+	if err := l.checkPool(rec, node, pool); err != nil {
 		return err
 	}
 	if err := l.clear(ctx, rec, []platform.Node{{Name: node}}, say); err != nil {

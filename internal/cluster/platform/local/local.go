@@ -269,7 +269,11 @@ func (l *Local) ensureNode(ctx context.Context, rec *record, node, binary string
 
 // machine returns the current state of a node's machine.
 func (l *Local) machine(rec *record, node string) (platform.Machine, error) {
-	m := platform.Machine{Name: node, Address: rec.Nodes[node].Address, Pool: l.poolOf(rec, node)}
+	pool, err := l.poolOf(rec, node)
+	if err != nil {
+		return platform.Machine{}, err
+	}
+	m := platform.Machine{Name: node, Address: rec.Nodes[node].Address, Pool: pool}
 	for _, v := range l.volumes(rec, node) {
 		d := platform.Directory{Path: filepath.Join(v.point, "store"), SizeBytes: v.disk.SizeBytes, FileSystem: v.disk.FileSystem}
 		if rec.Mode == modeRoot {

@@ -119,7 +119,7 @@ func (l *Local) prepare(rec *record, c platform.Cluster, excluded ...int) (*reco
 		return nil, err
 	}
 	for _, n := range c.Nodes {
-		if err := platform.CheckPool(n.Name, l.poolOf(next, n.Name), c.Pool); err != nil {
+		if err := l.checkPool(next, n.Name, c.Pool); err != nil {
 			return nil, err
 		}
 	}

@@ -17,6 +17,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -227,11 +228,13 @@ func (l *Local) search() (*record, error) {
 		damaged = err
 	}
 	if !errors.Is(damaged, errNewer) {
-		if b, err := os.ReadFile(l.copyPath()); err == nil {
-			if rec, err := decodeRecord(b); err == nil {
-				rec.Stale = true
-				return rec, nil
-			}
+		b, err := os.ReadFile(l.copyPath())
+		if err != nil && !errors.Is(err, os.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
+			return nil, &problem.Cause{What: "the directory " + l.dir + " cannot be used", Err: err, Next: next}
+		}
+		if rec, err := decodeRecord(b); err == nil {
+			rec.Stale = true
+			return rec, nil
 		}
 		if rec, err := l.remains(); err != nil || rec != nil {
 			return rec, err

@@ -78,7 +78,9 @@ func (l *Local) remains() (*record, error) {
 		}
 	}
 	rec.Stores = slices.Repeat([]diskRecord{rec.SideDisk}, disks)
-	rec.Name, rec.ID = l.clusterFromSpecs(rec)
+	if rec.Name, rec.ID, err = l.clusterFromSpecs(rec); err != nil {
+		return nil, err
+	}
 	rec.Name = cmp.Or(rec.Name, filepath.Base(l.dir))
 	return rec, nil
 }
@@ -105,13 +107,13 @@ func (l *Local) images() ([]string, error) {
 }
 
 // clusterFromSpecs returns the cluster's name and ID from the first stored node spec, or empty strings if no node has one.
-func (l *Local) clusterFromSpecs(rec *record) (name, id string) {
+func (l *Local) clusterFromSpecs(rec *record) (name, id string, err error) {
 	for _, node := range slices.Sorted(maps.Keys(rec.Nodes)) {
-		if c := l.readSpec(node).Cluster; c.ID != "" {
-			return c.Name, c.ID
+		if spec, err := l.readSpec(node); err != nil || spec.Cluster.ID != "" {
+			return spec.Cluster.Name, spec.Cluster.ID, err
 		}
 	}
-	return "", ""
+	return "", "", nil
 }
 
 // refuseData returns an error if a cluster without a record still has data, which the user may want to keep.

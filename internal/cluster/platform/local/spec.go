@@ -7,6 +7,7 @@ package local
 
 import (
 	"encoding/json"
+	"errors"
 	"os"
 	"path/filepath"
 
@@ -20,23 +21,35 @@ type storedSpec struct {
 	NodeMeta map[string]string `json:"node_meta"`
 }
 
-// readSpec returns the zero value if the node has no readable spec.
-func (l *Local) readSpec(node string) storedSpec {
+// readSpec returns the zero value if the node's spec is missing or damaged.
+func (l *Local) readSpec(node string) (storedSpec, error) {
 	var file struct {
 		Spec storedSpec `json:"spec"`
 	}
 	b, err := os.ReadFile(filepath.Join(l.nodeDir(node), "spec.json"))
-	if err != nil || json.Unmarshal(b, &file) != nil {
-		return storedSpec{}
+	if err != nil && !errors.Is(err, os.ErrNotExist) {
+		return storedSpec{}, l.failed("read the spec of node "+node, err)
 	}
-	return file.Spec
+	if malformed := json.Unmarshal(b, &file) != nil; malformed {
+		return storedSpec{}, nil
+	}
+	return file.Spec, nil
 }
 
 // poolOf returns the pool that created a node, or to which it has moved.
-func (l *Local) poolOf(rec *record, node string) string {
+func (l *Local) poolOf(rec *record, node string) (string, error) {
 	if n := rec.Nodes[node]; !n.Client || n.Pool != "" {
-		return n.Pool
+		return n.Pool, nil
 	}
-	stored := l.readSpec(node)
-	return platform.MarkedPool(stored.NodeMeta, stored.Cluster.ID)
+	stored, err := l.readSpec(node)
+	return platform.MarkedPool(stored.NodeMeta, stored.Cluster.ID), err
+}
+
+// checkPool returns an error unless a pool may manage a node.
+func (l *Local) checkPool(rec *record, node, pool string) error {
+	own, err := l.poolOf(rec, node)
+	if err != nil {
+		return err
+	}
+	return platform.CheckPool(node, own, pool)
 }

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -67,5 +68,19 @@ func TestReleasedClientNodeBelongsToItsCluster(t *testing.T) {
 	}
 	if n := rec.Nodes["b"]; rec.servers() != 1 || !n.Client || n.Pool != "" {
 		t.Errorf("got %+v, want a server and a client node without a pool", rec)
+	}
+}
+
+// Without its spec, a client node would seem to belong to no pool, and the cluster could destroy it.
+func TestUnreadableSpecIsNotMissing(t *testing.T) {
+	l, rec := &Local{dir: t.TempDir()}, &record{Nodes: map[string]nodeRecord{"web": {Client: true}}}
+	if err := l.checkPool(rec, "web", ""); err != nil {
+		t.Errorf("without a spec: %v", err)
+	}
+	if err := os.MkdirAll(filepath.Join(l.nodeDir("web"), "spec.json"), 0o700); err != nil {
+		t.Fatal(err)
+	}
+	if err := l.checkPool(rec, "web", ""); !errors.Is(err, syscall.EISDIR) {
+		t.Errorf("with a spec that cannot be read: %v", err)
 	}
 }

@@ -7,11 +7,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 
 	"golang.org/x/crypto/ssh"
 	"golang.org/x/crypto/ssh/knownhosts"
@@ -38,6 +40,9 @@ func DefaultKnownHosts(record bool) []string {
 	return slices.DeleteFunc(files, func(file string) bool {
 		i++
 		_, err := os.Stat(file)
+		if record && err != nil && !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, syscall.ENOTDIR) {
+			return false // without the keys in this file, a changed key would be recorded as a new one
+		}
 		return err != nil && (!record || i > 0 || own == 0)
 	})
 }
