@@ -62,7 +62,7 @@ else
 	@packages=$$($(call tested,$(FULL_TAGS),$(SLOWEST_FULL) ./...,$(ALONE) $(RACE_ONLY))); \
 	  $(LAZY_GC) $(call go_test,$(FULL_TAGS),$(ISOLATED) -p $(JOBS) $$packages)
 	@$(call go_test,$(FULL_TAGS),$(ALONE))
-	@CGO_ENABLED=1 $(call go_test,,-race $(RACE_CORE))
+	@CGO_ENABLED=1 $(call go_test,,-race -short $(RACE_CORE))
 	@cd test/clients && $(call go_test,$(FULL_TAGS),$(ISOLATED) ./...)
 	@$(GO) -C tools/platforms run . $(CURDIR) $(filter-out $(PLATFORMS),$(ALL_PLATFORMS))
 ifneq ($(TIER),full)

@@ -3,15 +3,17 @@
 
 package kv
 
-import "testing"
+import (
+	"testing"
 
-var raceDetector bool
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
+)
 
 // skipUnderRace skips a slow test that uses a state machine from only one goroutine, because the race detector can find
 // nothing in it.
 func skipUnderRace(t *testing.T) {
 	t.Helper()
-	if raceDetector {
+	if tier.Has(tier.Race) {
 		t.Skip("it has only one goroutine, and runs without the race detector")
 	}
 }

@@ -2,8 +2,7 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package monitoring tests the files in this directory: they must parse, every metric that they use must exist, and
-// every alert must be tested and documented. In the nightly tier, promtool checks them too. `make test-long SUITE=monitoring` builds
-// promtool.
+// every alert must be tested and documented. `make test-long SUITE=monitoring` also checks them with promtool.
 package monitoring
 
 import (

@@ -16,11 +16,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // TestTemplatesAndSecretsSurvive uses a token with a templated policy and a readable secret through a client node, after a
 // restore and after restarts. It then erases the secrets.
 func TestTemplatesAndSecretsSurvive(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		const root, accessor, secret = "?token=initial-secret", "6f1b0c52-0000-4000-8000-00000000000a", "6f1b0c52-0000-4000-8000-00000000000b"

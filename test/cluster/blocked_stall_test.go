@@ -150,6 +150,7 @@ func blockAllServers(t *testing.T) {
 // All data disks stall, and so does one side disk. The other two servers commit, so the blocked one exits instead of serving ever
 // older data. It fails if health.Dispensable counts only servers with working data disks.
 func TestBlockedServerAmongBridgedOnes(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Side: true, Configure: func(cfg *node.Config) { cfg.Timing = node.Timing{} }})

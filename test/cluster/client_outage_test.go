@@ -25,6 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // The secrets of the tokens that enableACLsBySettings leaves.
@@ -207,6 +208,7 @@ func damageMode(dir string) error {
 // TestClientNodeWithoutLeader checks two rules for every route and token. Without a leader, a client node never allows more than
 // with one. And it promptly serves what Consul's agent serves: its own endpoints, and the stale reads that a surviving server answers.
 func TestClientNodeWithoutLeader(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	running, restarted := outage{"one server", true, nil}, outage{"one server, restart", true, keepFiles}
 	wiped, damaged := outage{"one server, lost directory", true, os.RemoveAll}, outage{"one server, damaged file", true, damageMode}
@@ -319,6 +321,7 @@ var localChanges = map[string]struct{ rest, body string }{
 // A client node that cannot know that ACLs were enabled accepts every change. The catalog must then get exactly what it gets from
 // a node that has the same requests with a leader. The test fails without the call of verify in the agent's round.
 func TestChangesUnderAssumedACLs(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	var routes []string
 	for _, route := range node.Routes() {

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // A rebootable is a client node that keeps its address and its directory across restarts.
@@ -202,6 +203,7 @@ func beside(t *testing.T) (*Cluster, *rebootable) {
 // A neighbour at one listed address is not followed, however long the outage lasts, nor after a restart or a plain join. The
 // command in the node's status moves it, and the move outlasts the return of its former cluster.
 func TestClientMovesOnlyByCommand(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, client := beside(t)
@@ -307,6 +309,7 @@ func TestClientIgnoresAChangedLookup(t *testing.T) {
 // namesakes, and its second case also if the node then forgets their addresses. When another cluster appears at the listed address,
 // the node stays with its own, also after a restart. That fails if it has not saved that address with the namesakes.
 func TestClientFollowsItsRebuiltServers(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for name, running := range map[string]bool{"while it runs": true, "while it is off": false} {
 		t.Run(name, func(t *testing.T) {

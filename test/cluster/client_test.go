@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // client starts a client node that joins the cluster through one server, named by the second argument.
@@ -77,6 +78,7 @@ func (c *Cluster) health(cl *node.Client, name string) string {
 
 // A client node keeps serving the cluster's API while servers fail and restart.
 func TestClientNode(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Configure: gossiping})

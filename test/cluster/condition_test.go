@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // newFillable is like newLAN with side disks. fill leaves too little free space on the disks of a server.
@@ -48,6 +49,7 @@ func (c *Cluster) awaitStoreState(name string, want api.StoreState) {
 
 // The cluster is idle, so no acknowledgement shows the fault of the follower. Its disks are faster than those of the others.
 func TestTransfersAvoidABadFollower(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	type action = func(c *Cluster, fill func(string), name string)
 	fills := func(_ *Cluster, fill func(string), name string) { fill(name) }
@@ -99,6 +101,7 @@ func TestTransfersAvoidABadFollower(t *testing.T) {
 
 // The test fails if a leader refuses new data before it has looked for a successor.
 func TestFullLeadersCostNoWrite(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, fill := newFillable(t, 5)
@@ -149,6 +152,7 @@ func (c *Cluster) pauseDataDisks(pause time.Duration) (stop func()) {
 
 // The pauses are too frequent for a failback.
 func TestPausingDisksBlockNothing(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for _, pause := range []time.Duration{500 * time.Millisecond, 1500 * time.Millisecond} {
 		t.Run(pause.String(), func(t *testing.T) {

@@ -251,6 +251,7 @@ func (c *Cluster) wantEvidence(name, path string) {
 // TestCorruptFile damages every kind of file in every way, while the server runs and while it is stopped. The server's role
 // and its log backend alternate. The short form has one case for each kind of repair.
 func TestCorruptFile(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	harms := map[string]harm{"flipped": flipBit, "zeroed": zeroBlock, "truncated": truncateAt}
 	short := []string{
@@ -506,6 +507,7 @@ func TestTwoCorruptServersOfThree(t *testing.T) {
 }
 
 func TestCorruptServersRejoinInTurn(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := compactedCluster(t, Options{Servers: 5, Configure: func(cfg *node.Config) { cfg.Timing.SettleFor = 5 * time.Second }})
@@ -521,6 +523,7 @@ func TestCorruptServersRejoinInTurn(t *testing.T) {
 
 // TestRepairIsRefused checks the cases that need an operator. The files stay in place.
 func TestRepairIsRefused(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	refused := func(c *Cluster, path, why string) {
 		c.tb.Helper()
@@ -600,6 +603,7 @@ func (d failingRenames) RenameDir(from, to string) error {
 }
 
 func TestInterruptedRepair(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for _, step := range []int{1, 2} { // the journal, then the partition
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
@@ -644,6 +648,7 @@ func TestRepairOfSecondStore(t *testing.T) {
 }
 
 func TestRepairWithTLSAndACLs(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, ca, _ := secureCluster(t, snapshotEvery(1))

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // hashEvery sets the interval of the comparison.
@@ -79,6 +80,7 @@ func frequentSnapshots(cfg *node.Config) {
 }
 
 func TestDivergedServer(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel() // in real time: DNS needs a real socket
 	for role, pick := range map[string]func(*Cluster, string) string{"leader": (*Cluster).Leader, "follower": (*Cluster).Follower} {
 		t.Run(role, func(t *testing.T) {
@@ -177,6 +179,7 @@ func checkQuarantined(t *testing.T, c *Cluster, name, dnsAddress string) {
 
 // Only the diverged partition stops. Removing the record releases a server whose log is intact.
 func TestDivergedPartition(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, _, _ := secure(t, Options{Servers: 3, Stores: 2})

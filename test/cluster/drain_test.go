@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // TestStopDrainsConnections checks that a stopping node drains its connections. Clients that fail over to the next node must not see
@@ -21,6 +22,7 @@ import (
 // Draining has a time limit, which a busy machine can exceed, so the test runs in virtual time. The clients' writes are
 // spread evenly, so that one of them is on its way whenever the node closes its connections.
 func TestStopDrainsConnections(t *testing.T) {
+	tier.Costly(t)
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
 		c.Leader("default")

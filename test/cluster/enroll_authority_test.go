@@ -36,6 +36,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // offlineCA is a cluster whose servers issue certificates without the key of their external CA.
@@ -191,6 +192,7 @@ func issuerID(k *enroll.Keeper) string {
 }
 
 func TestAuthorityEnrollsWithCredentials(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		gossipKey  string
@@ -228,6 +230,7 @@ func TestAuthorityEnrollsWithCredentials(t *testing.T) {
 }
 
 func TestAuthorityReportsAnonymousEnrollment(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	withOfflineCA(t, "", true, func(t *testing.T, o *offlineCA) {
 		o.enableACLs("deny")
@@ -241,6 +244,7 @@ func TestAuthorityReportsAnonymousEnrollment(t *testing.T) {
 }
 
 func TestAuthorityReportsUnusableKey(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	withOfflineCA(t, someGossipKey, false, func(t *testing.T, o *offlineCA) {
 		const problem = "cannot use the key of its CA"
@@ -259,6 +263,7 @@ func TestAuthorityReportsUnusableKey(t *testing.T) {
 
 // A drop removes no member, because honest ones enroll again. A revocation removes one that does not.
 func TestAuthorityDropNeedsRevocation(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	withOfflineCA(t, someGossipKey, false, func(t *testing.T, o *offlineCA) {
 		k, err := enroll.Start(t.Context(), o.options("forged", ""))
@@ -275,6 +280,7 @@ func TestAuthorityDropNeedsRevocation(t *testing.T) {
 // As in Consul, the certificate is good for HTTPS in both directions. A node with a configured certificate learns the
 // authorities too, but its HTTPS does not trust them.
 func TestAuthorityCertificateIsUsable(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	withOfflineCA(t, someGossipKey, false, func(t *testing.T, o *offlineCA) {
 		options := o.options("web", "")
@@ -384,6 +390,7 @@ func TestAuthorityCannotCreateServers(t *testing.T) {
 }
 
 func TestAuthorityRotation(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	withOfflineCA(t, someGossipKey, false, func(t *testing.T, o *offlineCA) {
 		web, k := o.join(o.options("web", ""))
@@ -425,6 +432,7 @@ func TestAuthorityRotation(t *testing.T) {
 
 // The authorities are trusted before a restarted server has a leader, and a lost key is replaced.
 func TestAuthoritySurvivesRestarts(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	withOfflineCA(t, someGossipKey, false, func(t *testing.T, o *offlineCA) {
 		options := o.options("web", "")
@@ -467,6 +475,7 @@ func (o *offlineCA) snapshot() []byte {
 
 // A restore keeps the cluster's authorities, and brings back none of the snapshot's time.
 func TestAuthorityAfterRestore(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	withOfflineCA(t, someGossipKey, false, func(t *testing.T, o *offlineCA) {
 		web, k := o.join(o.options("web", ""))
@@ -494,6 +503,7 @@ func TestAuthorityAfterRestore(t *testing.T) {
 
 // No response, snapshot or other file of a store has the key of an authority.
 func TestAuthorityKeyIsOnlyInItsFile(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	withOfflineCA(t, someGossipKey, false, func(t *testing.T, o *offlineCA) {
 		o.enableACLs("deny")

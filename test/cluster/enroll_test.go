@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/enroll"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // enrolling is a cluster with TLS and default-deny ACLs whose servers issue certificates.
@@ -153,6 +154,7 @@ func (e *enrolling) refused(name, token, want string) {
 //
 // Without Mux.handshakeFailed, the read after the rotation fails. Without gossip's ReconnectTag, the node stays in the catalog.
 func TestEnrollment(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		e := newEnrolling(t)

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const days = 24 * time.Hour
@@ -91,6 +92,7 @@ func TestClientCertificatesExpire(t *testing.T) {
 }
 
 func TestTokenOfANodeExpires(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		g := newGameDay(t)
@@ -114,6 +116,7 @@ func TestTokenOfANodeExpires(t *testing.T) {
 }
 
 func TestTokenOfAnApplicationExpires(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		const accessor = "6f1b0c52-0000-4000-8000-0000000000e1"
@@ -136,6 +139,7 @@ func TestTokenOfAnApplicationExpires(t *testing.T) {
 }
 
 func TestCredentialsOfAnAuthMethodExpire(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		g := newGameDay(t)

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const (
@@ -195,6 +196,7 @@ func (c *Cluster) compareWithDNS(at endpoint, address, question string, seen map
 //
 // The test fails if explanation.mayShow returns true, or if explainService ignores OnlyPassing.
 func TestExplanationsMatchDNS(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	seen := map[api.ReasonCode]bool{}
 	for seed := range uint64(3) {
@@ -300,6 +302,7 @@ func (c *Cluster) expectExplained(at endpoint, question string, want ...string) 
 
 // An explanation names the faults of the node itself, with TLS and default deny, and without a leader.
 func TestExplainedFaults(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		issue, port := ownCA(t), 8600

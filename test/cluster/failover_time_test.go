@@ -20,6 +20,7 @@ import (
 // TestFailoverTime measures the write outage at every surviving server, from the loss of the leader to the first
 // response.
 func TestFailoverTime(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		servers int
@@ -96,6 +97,7 @@ func TestNoStaleReadAfterFailover(t *testing.T) {
 
 // Every lost packet delays its connection by TCP's retransmission timeout, which doubles if the packet is lost again.
 func TestNoElectionUnderPacketLoss(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		w := newWAN(t, 3)

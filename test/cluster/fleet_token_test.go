@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // A hostListener gives connections the address 192.0.2.N, where N is their first byte.
@@ -100,6 +101,7 @@ func (f fleet) await(host byte, address, token, request, body string) (text stri
 
 // The test fails if a client is only its token.
 func TestLeakingHostSparesItsFleet(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	const (
 		secret, accessor = "7c0e1f52-0000-4000-8000-00000000000b", "a11e1f52-0000-4000-8000-00000000000c"

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // The requests with which the commands get what they print.
@@ -200,6 +201,7 @@ var gameDayIncidents = map[string]func(*gameDay){
 
 // One command names the cause of each incident. TestTimelineNamesTheCause has the faults of disks and quorums.
 func TestGameDay(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for name, play := range gameDayIncidents {
 		t.Run(name, func(t *testing.T) {

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const clusterKey, otherKey = "0123456789abcdef", "fedcba9876543210"
@@ -127,6 +128,7 @@ func (c *keyedCluster) expectOptional(want bool) {
 }
 
 func TestGossipKeyKeepsStrangersOut(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := newKeyedCluster(t, withKey(clusterKey))
@@ -173,6 +175,7 @@ func TestGossipKeyRefusesStrangeServers(t *testing.T) {
 }
 
 func TestGossipKeyRotation(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		body := func(key string) string { return `{"Key": "` + base64.StdEncoding.EncodeToString([]byte(key)) + `"}` }
@@ -205,6 +208,7 @@ func TestGossipKeyRotation(t *testing.T) {
 
 // Consul's procedure gives a running cluster its first key in three rounds of restarts.
 func TestGossipKeyIsIntroduced(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := newKeyedCluster(t, withKey(""))

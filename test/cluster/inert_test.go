@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const (
@@ -38,6 +39,7 @@ func (c *Cluster) appends(server string, send func()) bool {
 
 // TestAnonymousRequestsStayOutOfLog sends every route the bodies that name nothing, or repeat what exists.
 func TestAnonymousRequestsStayOutOfLog(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	bodies := []string{
 		"", "{}", externalNode, externalHolder,

@@ -41,6 +41,7 @@ func keyViewCluster(t *testing.T) (c *Cluster, web *node.Client, accessor string
 }
 
 func TestKeyViewsRespondLikeAServer(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, web, _ := keyViewCluster(t)

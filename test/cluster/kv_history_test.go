@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // kvHistory returns the status of a server's history of the partition in a store.
@@ -72,6 +73,7 @@ func valuesOf(tb testing.TB, client *api.Client, prefix string) map[string]strin
 // TestKVRestoreMatchesModel restores random prefixes to random times, while leaders are killed, logs are compacted, followers
 // install snapshots and all servers restart. It fails if raft's snapshots lack the history, or if log entries have no time.
 func TestKVRestoreMatchesModel(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Configure: snapshotEvery(2)})
@@ -407,6 +409,7 @@ func (c *Cluster) undo(client *api.Client, change api.KVRevision) error {
 
 // BenchmarkKVRestore has the full size.
 func TestKVRestoreKeepsOtherWrites(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})

@@ -193,6 +193,7 @@ func undoRival(rival *lostTree, _ string) (end func()) {
 }
 
 func TestStagedUndoUnderFaults(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		s := newUndoSite(t)

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // The values are large, so that the undo is staged. It passes through a client node, which gives a request one number.
@@ -112,6 +113,7 @@ func TestRunsRevealNoForbiddenKeys(t *testing.T) {
 }
 
 func TestKVRestoreRefusesTimesUnderClockSkew(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		var wrong atomic.Value // the name of the server whose clock is ahead

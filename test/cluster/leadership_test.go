@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // newLAN returns a cluster with the default timing, once its servers have probed each other.
@@ -151,6 +152,7 @@ func writesOnSlowDisks(t *testing.T, flush time.Duration, side bool) (writes int
 // The order of goroutines decides which writes share an entry, so equal runs can differ by more than a tenth. The test
 // therefore compares medians.
 func TestFailoverIsNoWorseOnSlowDisks(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for _, flush := range flushTimes() {
 		t.Run(flush.String(), func(t *testing.T) {
@@ -174,6 +176,7 @@ func TestFailoverIsNoWorseOnSlowDisks(t *testing.T) {
 
 // A log that fails over stays on an equally slow side disk for longer than HandOverAfter, although its primary works again.
 func TestLeaderStaysOnAnEquallySlowSideDisk(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := newLAN(t, Options{Side: true})
@@ -283,6 +286,7 @@ func TestSlowLeaderGivesWay(t *testing.T) {
 }
 
 func TestLeaderStaysWhileAllLogsAreOnSideDisks(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := newLAN(t, Options{Side: true})
@@ -304,6 +308,7 @@ func TestLeaderStaysWhileAllLogsAreOnSideDisks(t *testing.T) {
 }
 
 func TestLeaderStaysWhileAllDisksHang(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for name, spareLeader := range map[string]bool{"everywhere": false, "on all followers": true} {
 		t.Run(name, func(t *testing.T) {
@@ -333,6 +338,7 @@ func TestLeaderStaysWhileAllDisksHang(t *testing.T) {
 // and two flushes for the write. On the slowest disks, the appends in progress take longer than the election timeout, so the
 // limit allows for them instead.
 func TestLostLeaderIsReplacedOnSlowDisks(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for _, flush := range flushTimes() {
 		for _, side := range []bool{false, true} {
@@ -361,6 +367,7 @@ func TestLostLeaderIsReplacedOnSlowDisks(t *testing.T) {
 
 // No write has shown how slow the disks are, so the election timeouts can adapt only through failed election rounds.
 func TestElectionFinishesAtAnyLatency(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		servers int
@@ -395,6 +402,7 @@ func TestElectionFinishesAtAnyLatency(t *testing.T) {
 
 // The leader's path drops large packets, while its heartbeats pass.
 func TestLeaderThatCommitsNothingStepsDown(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		w := newWAN(t, 3)

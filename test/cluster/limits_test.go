@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // limitedTo configures gossiping servers with limits, which a test may change before a restart.
@@ -41,6 +42,7 @@ func problemOf(n *node.Node, kind string) api.Problem {
 
 // Endless new keys reach the quota, and endless sessions or services the end of their reserve, on every path to the leader.
 func TestDataQuota(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	padding := strings.Repeat("x", 10_000)
 	for name, grow := range map[string]func(i int) (request, body string){

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // patient configures a node so that lost servers are replaced quickly, and so that requests wait for a recovery.
@@ -84,6 +85,7 @@ func (c *Cluster) wantValue(name, want string) {
 
 // peers.json on one survivor recovers both, with the writes that only the other one has.
 func TestRecoveryReachesAllSurvivors(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, _, _ := secure(t, Options{Servers: 5}, patient)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // A linkMeter counts what the relay of a client node without TLS exchanges with the servers.
@@ -91,6 +92,7 @@ func (c *Cluster) meteredClient(polled bool) (*node.Client, *linkMeter) {
 }
 
 func TestLinkOfAnIdleNode(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		polled, checked bool  // checked: a load balancer asks whether the node is ready

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // TestLogin follows a login token from a client node through a restore to the deletion of its auth method.
@@ -171,6 +172,7 @@ func TestAutopilotConfiguration(t *testing.T) {
 // TestKeyringAndCoordinates checks that gossip delivers to all nodes what is sent to one of them, and that a rotated key
 // survives a restart.
 func TestKeyringAndCoordinates(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		const (

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 var stallTime = flag.Duration("stall", time.Minute, "virtual duration of TestAllDataDisksStall; make test-long passes 1h")
@@ -44,6 +45,7 @@ func (c *Cluster) writeFor(name string, long time.Duration) {
 // All data disks stall for much longer than storage.max_sync_duration. No server exits and no write is late. A follower
 // that was cut off catches up from the leader's journal. Afterwards the logs fail back under load and release the space.
 func TestAllDataDisksStall(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		// Heartbeats and writes are rare, because their number determines how long the test takes.

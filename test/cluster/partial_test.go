@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 func (c *Cluster) reportsPartialPartition(name string) bool {
@@ -22,6 +23,7 @@ func (c *Cluster) reportsPartialPartition(name string) bool {
 
 // Packets between the leader and one follower are dropped silently, and later arrive again.
 func TestPartialPartition(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		w := newWAN(t, 3)

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // regional is a cluster with the default timing and round trips of 26 ms between a and b, 40 ms between b and c, and 62 ms
@@ -164,6 +165,7 @@ func (r *regional) load(perSecond int) (stop func() time.Duration) {
 }
 
 func TestTransferToFarFollowerUnderLoad(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for _, perSecond := range []int{200, 2000} {
 		t.Run(fmt.Sprint(perSecond), func(t *testing.T) {
@@ -201,6 +203,7 @@ func TestTransferToStoppedFollower(t *testing.T) {
 }
 
 func TestPlacementByLatency(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		r := newRegional(t, options.LeaderPlacement{Mode: options.PlacementOff}, "")
@@ -230,6 +233,7 @@ func TestPlacementByLatency(t *testing.T) {
 
 // Neither a preference nor a manual choice keeps a leader whose links have become slow.
 func TestPlacementLeavesSlowLeader(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		r := newRegional(t, options.LeaderPlacement{PreferredLocality: "region=a"}, "")
@@ -247,6 +251,7 @@ func TestPlacementLeavesSlowLeader(t *testing.T) {
 
 // The new leader knows of a manual transfer even if the old one stops immediately.
 func TestPlacementRespectsManualTransfer(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		r := newRegional(t, options.LeaderPlacement{PreferredLocality: "region=a"}, "")

@@ -16,11 +16,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // A prepared query that is executed through a client node sorts results by distance from that node, whichever server
 // handles it.
 func TestQueryOfClientNode(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel() // in real time: DNS needs a real socket
 	c := New(t, Options{Configure: gossiping})
 	address := fmt.Sprintf("127.0.0.1:%d", freeport.GetOne(t))

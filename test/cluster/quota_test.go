@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // A snapshot of data above the quota is restored by its cluster and by an equal one. A smaller cluster refuses it. A dry run
@@ -57,6 +58,7 @@ func TestRestoreAboveTheQuota(t *testing.T) {
 
 // At the quota an operator can still obtain a token that deletes data, but ACLs cannot grow without a bound.
 func TestACLsAtTheQuota(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 1, Configure: limitedTo(&node.Limits{DataQuota: 64 << 10})})

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // Once a fault has lasted this long, a server or client node that reports ready must be able to write.
@@ -236,6 +237,7 @@ func TestReadyImpliesWrite(t *testing.T) {
 // Nobody asks whether the node is ready, so it does not test its path, and its server's keep-alives still arrive. The test fails if
 // the node ignores how many bytes they acknowledge.
 func TestLargeWriteLeavesAServerThatItDoesNotReach(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		s := newSite(t)
@@ -251,6 +253,7 @@ func TestLargeWriteLeavesAServerThatItDoesNotReach(t *testing.T) {
 
 // A tunnel replaces the link before a write that is already in flight times out.
 func TestLargeWriteTakesTunnel(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		s := newSite(t)
@@ -308,6 +311,7 @@ func TestLeaderWithoutProgress(t *testing.T) {
 
 // A large write blocks all of the leader's later entries, while its heartbeats are still acknowledged.
 func TestLargeWriteDeposesLeader(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		s := newSite(t)
@@ -325,6 +329,7 @@ func TestLargeWriteDeposesLeader(t *testing.T) {
 // The fault starts right after a follower's restart, before the leader has opened all of its connections again. No new TLS
 // handshake passes, so the leader cannot check that follower's disks, and may not even know that it runs.
 func TestLargeWriteDeposesLeaderThatCannotConnect(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for name, pause := range map[string]time.Duration{"no heartbeats": 0, "heartbeats but no checks": 300 * time.Millisecond} {
 		t.Run(name, func(t *testing.T) {
@@ -346,6 +351,7 @@ func TestLargeWriteDeposesLeaderThatCannotConnect(t *testing.T) {
 
 // Slow disks still commit, so all servers must stay ready.
 func TestReadyOnSlowDisks(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for _, side := range []bool{false, true} {
 		t.Run(fmt.Sprint("side disks ", side), func(t *testing.T) {

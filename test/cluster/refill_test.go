@@ -121,6 +121,7 @@ func (c *Cluster) killTogether(stalled ...string) {
 // TestRandomDamageIsRefilled damages several servers so that every entry keeps an intact copy among those that restart.
 // They must recover under their own IDs. With only the rejoin, they wait for a leader forever.
 func TestRandomDamageIsRefilled(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	seeds := *refillSeeds
 	if !tier.Has(tier.Long) {

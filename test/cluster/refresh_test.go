@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 func discovers(cfg *node.Config) {
@@ -79,6 +80,7 @@ func (c *Cluster) awaitChecks(servers ...string) {
 // Five servers reboot zone by zone. Those that only stop keep their votes. Those that leave lose them, and the test then fails
 // if autopilot is healthy before they vote again.
 func TestRebootByZone(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for name, tc := range map[string]struct {
 		stop   func(*Cluster, string)
@@ -120,6 +122,7 @@ func TestRebootByZone(t *testing.T) {
 // until they are forgotten. The leader has restarted, so gossip does not reap them. Both return with their data, unaided. The
 // test fails without removeDeparted, and if replacementOf refuses every former member.
 func TestScaleDownAndBack(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 5, Configure: func(cfg *node.Config) {
@@ -225,6 +228,7 @@ func TestOperatorRemovesDiscoveredServer(t *testing.T) {
 // A server that was removed while it was down repairs its corrupt log, although the others no longer list it. The test fails
 // without AcceptUnlistedHellos.
 func TestRemovedServerRepairsItself(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, _, _ := secure(t, Options{Servers: 5}, discovers)

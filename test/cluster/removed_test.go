@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // remove has the leader remove a server that is down, which leaves the cluster as an automatic removal does.
@@ -53,6 +54,7 @@ func (c *Cluster) restartFromSaved(names ...string) {
 // The first of five servers bootstraps alone. It loses its volume, returns much later, and must not keep leading a second cluster.
 // The cases with a removal fail if the list of servers drops a failed one, or if only members are claimed.
 func TestEmptiedSeedOfFiveRejoins(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for _, state := range []string{"member", "removed", "removed before a restart"} {
 		t.Run(state, func(t *testing.T) {
@@ -94,6 +96,7 @@ func TestEmptiedSeedOfFiveRejoins(t *testing.T) {
 // A server that is cut off is removed, and the others restart, so that gossip forgets it. Its session has no checks, and must
 // keep its lock. The test fails if the registrar or the reaper deregisters a node that has sessions.
 func TestRemovalEndsNoSession(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := discovering(t)
@@ -117,6 +120,7 @@ func TestRemovalEndsNoSession(t *testing.T) {
 // Servers d and e were removed while they were down. They and a survive, and only a has the last write. The test fails if a
 // server reports or accepts only the members of its own configuration.
 func TestRecoveryCountsRemovedServers(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for _, at := range []string{"a", "d"} {
 		t.Run("on "+at, func(t *testing.T) {

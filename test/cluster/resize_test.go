@@ -17,11 +17,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // The cluster grows from three servers to five and back, in the steps of an apply, under 200 writes per second. Disks and
 // the network take about 3 ms per write, so a much slower one has waited for a timer.
 func TestResizeDelaysNoWrite(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	const limit = 30 * time.Millisecond
 	virtual.Test(t, func(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const restoredKeys = 60 // about 10 KB each, so that a restore needs several parts
@@ -139,6 +140,7 @@ func TestRestoreIsAtomic(t *testing.T) {
 // replication that stops, and a leader that panics. A follower is down during the restores and then needs a raft
 // snapshot. Snapshots are frequent enough to be taken in the middle of a restore.
 func TestReplicationAfterRestore(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	o := Options{Configure: func(c *node.Config) {
 		c.Timing.SnapshotThreshold, c.Timing.TrailingLogs, c.Timing.SnapshotInterval = 4, 2, 5*time.Millisecond
@@ -194,6 +196,7 @@ func (s *midpointReader) Read(b []byte) (int, error) {
 
 // A restore completes even if the leader fails in the middle of it.
 func TestRestoreAcrossElection(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	onBothBackends(t, Options{}, func(t *testing.T, c *Cluster) {
 		leader, through := c.Leader("default"), c.Follower("default")

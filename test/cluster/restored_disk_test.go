@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // restoreDataDisks stops all servers. The named ones get the data disks that they had after the first three of six values, and
@@ -49,6 +50,7 @@ func (c *Cluster) restoreDataDisks(names ...string) {
 // A restored server may have forgotten a vote, so it rejoins under a new ID. With a damaged entry too, it fails without
 // checkCurrent of package refill.
 func TestOneRestoredDataDisk(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for _, damaged := range []bool{false, true} {
 		t.Run(fmt.Sprint("damaged=", damaged), func(t *testing.T) {

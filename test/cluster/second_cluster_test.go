@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // emptySeed replaces server a by an empty one that lists only itself and has no host agent. It is cut off, and leads a cluster with
@@ -103,6 +104,7 @@ func denyingSeed(t *testing.T, id string) *Cluster {
 // An emptied server rejoins if only it and its configuration have written, also after a restart. With TLS it refuses all callers, so
 // the test fails unless authenticate notes them. A later restart must not return to the list of one.
 func TestEmptiedSeedRejoins(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for name, id := range map[string]string{"the same ID": clusterID, "another ID": secondClusterID} {
 		t.Run(name, func(t *testing.T) {
@@ -132,6 +134,7 @@ func TestEmptiedSeedRejoins(t *testing.T) {
 // Any write of a client keeps the second cluster's log in place. Each case fails without its check in bootstrap.Written, and
 // that of mq if any serfHealth check marks a member.
 func TestEmptiedSeedKeepsWrites(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for written, requests := range map[string][][2]string{
 		"keys":                 {{"PUT /v1/kv/new", "v"}},
@@ -185,6 +188,7 @@ func (c *Cluster) awaitSecondClusterQuarantine(written string) {
 // The start that sets the logs of two stores and their journals aside is interrupted at each rename. It fails if the first store
 // is not the last to move.
 func TestEmptiedSeedIsInterrupted(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for step := 1; step <= 4; step++ {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {

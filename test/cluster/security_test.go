@@ -25,6 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 type role int
@@ -295,6 +296,7 @@ func TestSecurityModel(t *testing.T) {
 // Of two nodes that announce themselves as servers, only the one with a server's certificate is added to the cluster, or
 // receives requests from client nodes.
 func TestGossipGrantsNoRole(t *testing.T) {
+	tier.Costly(t)
 	withEachCA(t, func(t *testing.T, issue issuer) {
 		c := New(t, Options{Servers: 1, ID: clusterID, Configure: func(cfg *node.Config) {
 			secured(issue)(cfg)

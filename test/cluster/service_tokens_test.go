@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const (
@@ -125,6 +126,7 @@ func TestTokensOfDefinitions(t *testing.T) {
 
 // An instance outlives its token, as a workload outlives its login. It can still fail and leave, but recovers only with a valid token.
 func TestTokenOfRegistrationIsDeleted(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, n := startWithTokens(t, node.ACLConfig{}, node.Definitions{})
@@ -222,6 +224,7 @@ func TestNodeWithoutTokens(t *testing.T) {
 
 // After a restore, nodes register their services again if the tokens still exist.
 func TestRestoreWithServiceTokens(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, n := startWithTokens(t, node.ACLConfig{}, node.Definitions{})

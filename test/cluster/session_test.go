@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // apply applies a command through a node.
@@ -62,6 +63,7 @@ func TestSessionExpires(t *testing.T) {
 // Sessions must expire even if elections occur more often than it takes a TTL to elapse or a node to be marked as
 // failed.
 func TestElectionsDoNotExtendSessions(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	const ttl = 10 * time.Second
 	for name, elect := range map[string]func(c *Cluster, leader string){
@@ -126,6 +128,7 @@ func (c *Cluster) sessions(via string) (ids []string) {
 // Time without a leader does not count against a session's TTL, and only the first renewal after an election writes to the
 // log.
 func TestSessionOutlastsOutage(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		const ttl = 10 * time.Second
@@ -159,6 +162,7 @@ func TestSessionOutlastsOutage(t *testing.T) {
 // Round trips are so long that every lease has expired by the time its acknowledgement arrives. Renewals must still
 // succeed.
 func TestRenewalOverLongRoundTrips(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		w := newWAN(t, 3, func(cfg *node.Config) {

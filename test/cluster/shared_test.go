@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const appToken = "6f1b0c52-0000-4000-8000-000000000002"
@@ -36,6 +37,7 @@ func (c *Cluster) createAppToken(at *node.Node, rules string) string {
 
 // Limits and revocation hold through a client node, with TLS and default-deny ACLs, on servers that have just restarted.
 func TestSharedCluster(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		const rate, app = 4, "token=" + appToken

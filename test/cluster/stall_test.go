@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // failoverOf returns the failover status of a node's first store.
@@ -69,6 +70,7 @@ func (c *Cluster) set(name, value string) {
 // them, even after a restart. With failover disabled, no write returns on the leader whose disk hangs, and the first
 // Put times out.
 func TestDataDiskHangs(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for _, backend := range []string{"wal", "boltdb"} {
 		t.Run(backend, func(t *testing.T) {
@@ -277,6 +279,7 @@ func TestHandOver(t *testing.T) {
 // Replication to a follower resumes after its log returns an error, over TCP and with both backends. Upstream raft gets
 // stuck in this case with two requests in flight.
 func TestFollowersLogFails(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel() // in real time: the bug occurs over TCP
 	for _, backend := range []string{"wal", "boltdb"} {
 		t.Run(backend, func(t *testing.T) {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // A sniffer finds the requests in what a client node without TLS writes to one connection.
@@ -154,6 +155,7 @@ func (c *Cluster) changeKey(at *node.Client, results <-chan reading, count int) 
 
 // The watches exceed the 100 streams that HTTP/2 assumes at first. The test fails if servers decline streams.
 func TestWatchesShareAConnection(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for name, fault := range map[string]func(*Cluster, *relayConn){
 		"the server is killed": func(c *Cluster, conn *relayConn) {

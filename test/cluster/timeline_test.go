@@ -24,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const timelinePath = api.TimelinePath + "?limit=10000"
@@ -182,6 +183,7 @@ func incidents() map[string]incident {
 // The timeline names the cause of an incident while it lasts, and again after it has ended and all servers have restarted.
 // Events do not expire, so the test does not wait for an hour.
 func TestTimelineNamesTheCause(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for name, i := range incidents() {
 		t.Run(name, func(t *testing.T) {
@@ -233,6 +235,7 @@ func TestTimelineOfANormalStart(t *testing.T) {
 
 // The servers exchange their events with TLS. Once their certificates have expired, each still reports its own on the plain port.
 func TestTimelineOfExpiredCertificates(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		const lifetime = 15 * time.Second

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 const clusterID = "5f1d3c52-0000-4000-8000-0000000000aa"
@@ -132,6 +133,7 @@ func secure(tb testing.TB, opts Options, configure ...func(*node.Config)) (*Clus
 //
 // The test fails without the step "both", in which both CAs are trusted.
 func TestTLSRotation(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, a, certs := secureCluster(t)
@@ -285,6 +287,7 @@ func TestTLSMetrics(t *testing.T) {
 // TestTLSClients checks which TLS clients the HTTP API accepts, and that a rejected client gets ErrNotReached and so
 // knows that nothing was written.
 func TestTLSClients(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel() // in real time: it depends on how the kernel closes connections
 	c, a, _ := secureCluster(t)
 	c.Leader("default")

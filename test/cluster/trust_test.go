@@ -25,6 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // securedClient starts a client node with a certificate, and waits until it is registered.
@@ -57,6 +58,7 @@ func (n *blindNetwork) Dial(ctx context.Context, address string) (net.Conn, erro
 // A client node that cannot reach another one prunes it from gossip. The live node keeps its entry and its session, and is failed
 // when it really stops. Without gossip.Trust, the session is destroyed.
 func TestGossipAloneRemovesNoNode(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		issue := ownCA(t)
@@ -144,6 +146,7 @@ func TestDatagramsEndWithRevocation(t *testing.T) {
 }
 
 func TestRevocation(t *testing.T) {
+	tier.Costly(t)
 	withEachCA(t, func(t *testing.T, issue issuer) {
 		e := &enrolling{Cluster: New(t, Options{Servers: 1, ID: clusterID, Configure: secured(issue)}), t: t}
 		certs := issue(clientNodeRole, "web")
@@ -193,6 +196,7 @@ func TestRevocation(t *testing.T) {
 }
 
 func TestRevokedNodeLogsTheCauseOnce(t *testing.T) {
+	tier.Costly(t)
 	withEachCA(t, func(t *testing.T, issue issuer) {
 		e := &enrolling{Cluster: New(t, Options{Servers: 1, ID: clusterID, Configure: secured(issue)}), t: t}
 		var out strings.Builder
@@ -215,6 +219,7 @@ func TestRevokedNodeLogsTheCauseOnce(t *testing.T) {
 }
 
 func TestRevokedNodeCannotEnroll(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		e := newEnrolling(t)

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 func verification(c *Cluster, name string) *api.Verification {
@@ -50,6 +51,7 @@ func lastIndex(c *Cluster, name string) uint64 {
 // Checkpoints must not advance the partition's index, and a leader failure, a log conflict or a restart must not cause
 // a false alarm.
 func TestVerification(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for _, tc := range []struct {
 		backend string
@@ -111,6 +113,7 @@ func TestVerification(t *testing.T) {
 // TestVerificationThroughSnapshots verifies logs that are compacted continuously, while a follower catches up from a
 // snapshot.
 func TestVerificationThroughSnapshots(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for _, backend := range []string{"wal", "boltdb"} {
 		t.Run(backend, func(t *testing.T) {

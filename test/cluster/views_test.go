@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // A reading is the response to a read of the catalog.
@@ -95,6 +96,7 @@ func (c *Cluster) lookUpOverTCP(address, name string, qtype uint16) string {
 
 // Views work with TLS and default deny, across restarts, a restore, an outage and a revocation.
 func TestViews(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		const shop, names = "/v1/health/service/shop?token=" + appToken, "127.0.0.1:8600"

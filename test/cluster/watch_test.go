@@ -24,6 +24,7 @@ var watchSeed = flag.Uint64("watch-seed", 1, "the first seed of TestWatches")
 // TestWatches checks the rules of package watchcheck with TLS and default deny. Only the long form applies every kind of change,
 // and evicts tombstones.
 func TestWatches(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	runs := []watchcheck.Config{{Steps: 6}}
 	if tier.Has(tier.Long) {

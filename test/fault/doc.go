@@ -38,8 +38,8 @@
 // # Faults at random
 //
 // The suite fault runs clusters under random faults, both in the simulator and as real processes. It checks linearizability,
-// mutual exclusion, watches, ACL enforcement and progress. It also checks that no node registers a service that its token does
-// not allow, that all replicas are equal, and that "ready" and "healthy" imply that a write succeeds.
+// mutual exclusion, watches, ACL enforcement and progress. It also checks that no node registers a service that its token
+// does not allow, that all replicas are equal, and that "ready" and "healthy" imply that a write succeeds.
 //
 // Watchers, ?cached and DNS at client nodes must see only states that the catalog had, limited to what their token may read.
 // The index of a view must not decrease, and nothing that was written after a revocation may reach the revoked token. These
@@ -53,10 +53,10 @@
 // packet loss that depends on direction or size. With real processes, a careless client also overloads a node for a few
 // seconds.
 //
-// In the simulator, a seed selects the cluster's configuration and four phases of about a minute: overlapping faults (random),
-// one fault for up to 25 minutes (lasting), corrupt files (damage), membership changes (membership) and recoveries (recovery). A
-// run continues after a failing seed, saves its schedule and journal as fault-SEED.log in bin/_artifacts, and lists all failing seeds at the
-// end.
+// In the simulator, a seed selects the cluster's configuration and four phases of about a minute: overlapping faults
+// (random), one fault for up to 25 minutes (lasting), corrupt files (damage), membership changes (membership) and recoveries
+// (recovery). A run continues after a failing seed, saves its schedule and journal as fault-SEED.log in bin/_artifacts, and
+// lists all failing seeds at the end.
 //
 // Real processes run with TLS, ACLs, a client node and both log backends, and are upgraded from the latest release if the clone
 // has its commit. As root, each has its own file systems, which are frozen and filled, and its own network namespace, whose

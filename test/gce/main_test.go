@@ -7,24 +7,23 @@
 // and the network. By default the project is emulated and strict (see emulator.Strict), and its machines are containers
 // with a full Debian system, which requires root.
 //
-// If HOLDFAST_ACC_GCE_PROJECT is set, the tests use that real project with Application Default Credentials. This mode
-// has not been run yet. The suite gce-project runs it, which costs money, and TestSweep removes the leftovers
-// of a killed run.
+// If HOLDFAST_ACC_GCE_PROJECT is set, the tests use that real project with Application Default Credentials. This mode has
+// not been run yet. The suite gce-project runs it, which costs money, and TestSweep removes the leftovers of a killed run.
 //
 // # Running the tests
 //
 // The suite gce applies examples/gce to an emulator that validates requests against Google's API description, in a strict
-// project. The suite gce-faults kills a recovery at each step. "make run-gce", "make plan-gce"
-// and "make stop-gce" manage such a cluster interactively, from outside its network.
+// project. The suite gce-faults kills a recovery at each step. "make run-gce", "make plan-gce" and "make stop-gce" manage
+// such a cluster interactively, from outside its network.
 //
-// The suite terraform-modules validates the modules for Compute Engine, AWS and Azure against the clouds' providers, and runs terraform
-// test with mocks. It needs no credentials. terraform init installs the providers into bin/providers, unless PROVIDER_DIR names
-// a directory that contains them. If it cannot, micromamba installs them from conda-forge. modules.TestProviderRequirements
-// allows only lower bounds for other providers, and no registry host, in all of examples. modules.TestAttributes fails if a
-// module neither passes an attribute of holdfast_cluster through nor lists it in its README, and gce.TestModule applies the
-// first module's Holdfast resources to the emulator. modules.TestNetworkBesideTheModule runs Google's real provider against the
-// emulator, because mocks cannot tell what a change replaces. It covers the balancer's address and groups; the emulator has no
-// backend services or forwarding rules.
+// The suite terraform-modules validates the modules for Compute Engine, AWS and Azure against the clouds' providers, and
+// runs terraform test with mocks. It needs no credentials. terraform init installs the providers into bin/providers, unless
+// PROVIDER_DIR names a directory that contains them. If it cannot, micromamba installs them from conda-forge.
+// modules.TestProviderRequirements allows only lower bounds for other providers, and no registry host, in all of examples.
+// modules.TestAttributes fails if a module neither passes an attribute of holdfast_cluster through nor lists it in its
+// README, and gce.TestModule applies the first module's Holdfast resources to the emulator.
+// modules.TestNetworkBesideTheModule runs Google's real provider against the emulator, because mocks cannot tell what a
+// change replaces. It covers the balancer's address and groups; the emulator has no backend services or forwarding rules.
 package gce
 
 import (

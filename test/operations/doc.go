@@ -16,11 +16,11 @@
 //
 // A tour with every step runs with TLS and default deny, with client nodes of the latest release, and in plain text without
 // the upgrade. Other [Fixed] sequences have rebuilds and long outages. The night's seed adds three sequences, whose outages
-// last from a second to two minutes. The simulator covers longer ones, but a given sequence may have any duration.
-// The release tier runs all of these, and the nightly tier draws one.
+// last from a second to two minutes. The simulator covers longer ones, but a given sequence may have any duration. The
+// release tier runs all of these, and the nightly tier draws one.
 //
-// A failure prints its sequence, and saves the nodes' logs in bin/_artifacts. A generated sequence in which all programs
-// get stuck counts as skipped, and a fixed one fails.
+// A failure prints its sequence, and saves the nodes' logs in bin/_artifacts. A generated sequence in which all programs get
+// stuck counts as skipped, and a fixed one fails.
 //
 //	make test-long SUITE=operations TIER=release ARGS="-sequences 12"    # every kind of discovery in each kind of cluster
 //	make test-long SUITE=operations ARGS=-consul=false                   # only against the release

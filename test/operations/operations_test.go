@@ -32,10 +32,9 @@ var (
 // generatedSteps is the length of a generated sequence.
 const generatedSteps = 6
 
-// TestOperations runs the fixed sequences, and generated ones. A sample has one of them.
-// "list-all: kill leader" loses the lock if client
-// nodes listen on port 8300, and rebuilt-unlisted is stuck if they follow a rebuilt cluster only at a configured address.
-// zone-reboots is stuck if a server loses its vote during a reboot, as in 0.6.0.
+// TestOperations runs the fixed sequences, and generated ones. A sample has one of them. "list-all: kill leader" loses the
+// lock if client nodes listen on port 8300, and rebuilt-unlisted is stuck if they follow a rebuilt cluster only at a
+// configured address. zone-reboots is stuck if a server loses its vote during a reboot, as in 0.6.0.
 func TestOperations(t *testing.T) {
 	programs := findPrograms(t)
 	// Unlike t.Parallel, a group starts the sequences in order, so that no tour runs alone at the end.

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule/generate"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/sample"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 var scheduleFile = flag.String("schedule", "", "run only the schedule in this file")
@@ -48,9 +49,9 @@ func mustHold(t *testing.T, s schedule.Schedule) judge.Summary {
 	return result.Summary
 }
 
-// oneIfShort returns the first case with -short, and otherwise all of them.
+// oneIfShort returns the first case in the short tier, and otherwise all of them.
 func oneIfShort[T any](cases []T) []T {
-	if testing.Short() {
+	if tier.Quick() {
 		return cases[:1]
 	}
 	return cases

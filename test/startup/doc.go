@@ -17,6 +17,6 @@
 // and retry_join or join. Each of the 24 orders occurs three times in the first start, and three times in the second. The
 // full tier runs two cases, and the suite startup draws one at night. It needs root or user namespaces, to set host names.
 //
-// The release tier also tries every command of an operator after a server has moved or was replaced. A new command needs a row in
-// TestCommandsAfterAChange.
+// The release tier also tries every command of an operator after a server has moved or was replaced. A new command needs a
+// row in TestCommandsAfterAChange.
 package startup

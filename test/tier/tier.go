@@ -20,6 +20,8 @@ const (
 	Programs Tag = "programs"
 	// Long adds the tests and cases that are too slow to run before each merge.
 	Long Tag = "long"
+	// Race is the tag that go test -race sets.
+	Race Tag = "race"
 )
 
 // set is written only during initialization, by the file of each tag.
@@ -35,5 +37,17 @@ func Need(t testing.TB, tags ...Tag) {
 		if !Has(tag) {
 			t.Skipf("requires the build tag %s", tag)
 		}
+	}
+}
+
+// Quick reports whether the short tier is running, which omits what needs much CPU time. The race detector also runs with
+// -short, but must see those tests.
+func Quick() bool { return testing.Short() && !Has(Race) }
+
+// Costly skips a test in the short tier. It is for a test that needs more than about a second of CPU time.
+func Costly(t testing.TB) {
+	t.Helper()
+	if Quick() {
+		t.Skip("-short: it needs too much CPU time")
 	}
 }

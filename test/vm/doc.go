@@ -44,8 +44,8 @@
 // # Running the tests
 //
 // The suite vm tests disk discovery, hot-plugging, growth, stalls and power failures in QEMU guests, and runs holdfast
-// provision and examples/ssh on them. It takes an hour on two cores without KVM (HOLDFAST_VM_ACCEL=kvm). The first run caches a
-// 450 MB image.
+// provision and examples/ssh on them. It takes an hour on two cores without KVM (HOLDFAST_VM_ACCEL=kvm). The first run
+// caches a 450 MB image.
 //
 //	make test-long SUITE=vm ARGS="-v -run Cluster/reboot"                 # selected tests
 //	make test-long SUITE=vm ARGS="-short -run 'MachineAgent|Failover'"    # provisioning, foreign disks, a reboot and a disk stall

@@ -18,17 +18,17 @@
 //	HOLDFAST_FAULT_TRACE=debug go test ./test/sim -v -run TestDiskSweep/stall/data-disk/all-up/leader/wal/side-disk
 //
 // Cells and second events without a damaged file, and a quarter of the random schedules, change no cluster setting
-// (no-settings). A cell also fails if its fault had no effect, and another test fails if a partition has a kind of file that is
-// not listed. The full tier runs a fixed selection that has every value, and every fault in every situation.
+// (no-settings). A cell also fails if its fault had no effect, and another test fails if a partition has a kind of file that
+// is not listed. The full tier runs a fixed selection that has every value, and every fault in every situation.
 //
 // Combinations that can have no effect are left out, such as a slow side disk that is idle. Files that no log backend reads,
 // other than the journal, get every pair of a role, a backend and a mode instead of all eight combinations.
 //
-// The suite baddisk draws one cell at night, and one for each fault in the release tier. With -every-cell, -run selects them.
-// They run with real processes, TLS and ext4 on devices that
-// stall and lose power. Read errors, write errors and a read-only disk are injected inside the process. It allows 30 s for an
-// outage, because the machine may be busy. For the same reason, the server that returns late after a power cut is started in
-// advance and suspended, so only the simulator tests exactly how long the others wait for it.
+// The suite baddisk draws one cell at night, and one for each fault in the release tier. With -every-cell, -run selects
+// them. They run with real processes, TLS and ext4 on devices that stall and lose power. Read errors, write errors and a
+// read-only disk are injected inside the process. It allows 30 s for an outage, because the machine may be busy. For the
+// same reason, the server that returns late after a power cut is started in advance and suspended, so only the simulator
+// tests exactly how long the others wait for it.
 //
 // It also draws one schedule for each second event, except for copies and changes of members. There, a rolling restart is an
 // upgrade from the latest release, which the simulator cannot run. CELLS=full/data-disk/rolling-restart/during/3 selects by

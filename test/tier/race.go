@@ -3,6 +3,6 @@
 
 //go:build race
 
-package kv
+package tier
 
-func init() { raceDetector = true }
+func init() { set[Race] = true }
