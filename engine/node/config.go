@@ -84,8 +84,7 @@ type Config struct {
 	ListedWait string
 	// FindServers makes the node maintain that list from the raft configuration and gossip. See Listen.
 	FindServers bool
-	// BootstrapExpect is, with FindServers, the number of voters that a leader of release 0.5.0 or earlier keeps when it demotes
-	// dead ones. Later releases keep three.
+	// BootstrapExpect is, with FindServers, the number of servers that have bootstrapped the cluster, or 0 if it is not configured.
 	BootstrapExpect int
 	// LocateServers makes the other servers' addresses hints: the node searches for a server that does not respond at its
 	// address. FindServers implies it.

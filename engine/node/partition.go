@@ -150,7 +150,7 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *
 	p.members = membership.New(r, membership.Options{
 		Node: cfg.Node, Endpoint: endpoint, Hashes: p.hashes, Snapshots: snapshots, Servers: cfg.Servers, Joins: cfg.Joins, New: cfg.New, Timing: cfg.Timing,
 		NodeID: cfg.NodeID, Version: cfg.Version, Locality: cfg.Locality, ACLPolicy: resolver.DefaultPolicy,
-		Discovers: cfg.FindServers, Expect: cfg.BootstrapExpect, Presence: n.presence, ReconnectTimeout: cfg.reconnectTimeout(),
+		Discovers: cfg.FindServers, Presence: n.presence, ReconnectTimeout: cfg.reconnectTimeout(),
 		Settings:    func() kv.Settings { return cmp.Or(o.Default, r).State().Settings() },
 		OnBootstrap: func() { n.timeline.RecordBootstrap(cfg.ClusterID) },
 	})

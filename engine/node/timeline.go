@@ -6,7 +6,6 @@ package node
 import (
 	"context"
 	"errors"
-	"fmt"
 	"slices"
 	"time"
 
@@ -42,11 +41,7 @@ func (n *Node) newTimeline() *timeline.Timeline {
 }
 
 func (n *Node) callTimeline(ctx context.Context, to contract.Server, request []byte) ([]byte, error) {
-	response, err := n.front.Mux().Call(ctx, peernet.Peer{ID: to.Name, Addr: to.Address}, timelineRoute, request)
-	if errors.Is(err, peernet.ErrRejected) {
-		return nil, fmt.Errorf("its release may keep no timeline: %w", err)
-	}
-	return response, err
+	return n.front.Mux().Call(ctx, peernet.Peer{ID: to.Name, Addr: to.Address}, timelineRoute, request)
 }
 
 func (n *Node) startTimeline() {

@@ -4,7 +4,6 @@
 package cluster
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"net"
@@ -20,7 +19,6 @@ import (
 // lossyNetwork loses the response to the first attempt of every write that a client node forwards.
 type lossyNetwork struct {
 	node.Network
-	older atomic.Bool // servers do not get the header with the secret, as from an older client node
 }
 
 // Dial implements node.Network.
@@ -29,12 +27,11 @@ func (n *lossyNetwork) Dial(ctx context.Context, address string) (net.Conn, erro
 	if err != nil {
 		return nil, err
 	}
-	return &lossyConn{Conn: conn, network: n}, nil
+	return &lossyConn{Conn: conn}, nil
 }
 
 type lossyConn struct {
 	net.Conn
-	network *lossyNetwork
 	lose    atomic.Bool
 	sniffer sniffer
 }
@@ -46,9 +43,6 @@ func (c *lossyConn) Write(b []byte) (int, error) {
 		if !isRead && !strings.Contains(request, "Holdfast-Retry") {
 			c.lose.Store(true)
 		}
-	}
-	if c.network.older.Load() {
-		b = bytes.ReplaceAll(withoutStreams(b), []byte("Holdfast-Secret"), []byte("Holdfast-Unused"))
 	}
 	return c.Conn.Write(b)
 }
@@ -107,11 +101,6 @@ func TestClientRetryGetsFirstResult(t *testing.T) {
 		c.expectResponse(cl, "PUT /v1/query/"+query.ID+root, `{"Name": "q", "Service": {"Service": "db"}}`, 200, "")
 		c.expectResponse(cl, "DELETE /v1/query/"+query.ID+root, "", 200, "")
 		c.expectResponse(cl, "GET /v1/query"+root, "", 200, "[]")
-
-		network.older.Store(true)
-		impatient := c.clientOn(network, "old", "a", func(cfg *node.Config) { cfg.RetryWindow = time.Second })
-		c.awaitResponse(impatient, "/_status/ready", "ready")
-		c.expectResponse(impatient, "PUT /v1/acl/token"+root, "", 500, outcomeUnknown)
 	})
 }
 

@@ -226,44 +226,6 @@ func TestBodyTimeout(t *testing.T) {
 	})
 }
 
-// Without streams, watches through a client node count against the server's limit, and leave connections for other clients.
-func TestWatchesThroughAClientNode(t *testing.T) {
-	t.Parallel()
-	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Servers: 1, Configure: limitedTo(&node.Limits{MaxConns: 64})})
-		server, client := c.Node(c.Leader("default")), c.clientOn(newRelayNetwork(c, true), "web", "a", withoutViews)
-		c.awaitResponse(client, "/v1/health/state/passing", `"web"`)
-		watch := fmt.Sprint("/v1/kv/k?index=", c.Put("a", "k", "old").Index)
-
-		const flood = 80
-		statuses := make(chan int, flood+1)
-		start := func(at interface{ HTTPAddr() string }) {
-			go func() {
-				status, _ := c.request(at, http.MethodGet, watch, "")
-				statuses <- status
-			}()
-			time.Sleep(10 * time.Millisecond) // virtual
-		}
-		for range flood {
-			start(client)
-		}
-		c.expectResponse(client, "GET "+watch, "", http.StatusTooManyRequests, "limits.http_max_conns")
-		if p := problemOf(server, "limited"); !strings.Contains(p.Why, "at most 64 connections") || problemOf(server, "overloaded").Why != "" {
-			t.Errorf("the status has %v", p)
-		}
-		refused := len(statuses)
-		if start(server); len(statuses) != refused || refused < flood-60 || refused > flood/2 {
-			t.Errorf("%d watches were refused, and %d with that of another client", refused, len(statuses))
-		}
-		c.expectResponse(client, "PUT /v1/kv/k", "new", http.StatusOK, "true")
-		for i := range flood + 1 {
-			if status := <-statuses; status != http.StatusOK && i >= refused {
-				t.Errorf("an admitted watch ended with %d", status)
-			}
-		}
-	})
-}
-
 // Rates apply to relayed requests, and distinguish their client from the server's own.
 func TestRateLimitThroughAClientNode(t *testing.T) {
 	t.Parallel()

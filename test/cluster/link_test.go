@@ -23,7 +23,7 @@ import (
 // A linkMeter counts what the relay of a client node without TLS exchanges with the servers.
 type linkMeter struct {
 	node.Network
-	polled                        bool // servers do not recognize the request for their status, like those of 0.4.0
+	polled                        bool // servers do not recognize the request for their status, so the node polls them
 	dials, requests, writes, size atomic.Int64
 	frozen                        atomic.Pointer[time.Time] // nothing is read until then
 	last                          atomic.Pointer[linkConn]  // of the last write

@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"slices"
 	"strings"
 	"sync"
@@ -32,44 +31,17 @@ type regional struct {
 	links *virtual.Network
 }
 
-// newRegional starts the cluster. The server named released, if any, exchanges no probes, like a released version.
-func newRegional(t *testing.T, policy options.LeaderPlacement, released string) *regional {
+// newRegional starts the cluster.
+func newRegional(t *testing.T, policy options.LeaderPlacement) *regional {
 	t.Helper()
 	ips := map[string]string{"a": "10.0.0.1", "b": "10.0.0.2", "c": "10.0.0.3"}
 	r := &regional{t: t, links: virtual.NewNetwork(0, ips)}
 	r.links.Delay(wanDelay)
 	r.Cluster = New(t, Options{Side: true, Configure: func(c *node.Config) {
 		c.Timing, c.Locality, c.LeaderPlacement = node.Timing{}, "region="+c.Node+",zone=1", policy
-		c.Network = &regionalPort{wanPort{r.links.Attach(c.Node), ips, c.Servers}, c.Node, released}
+		c.Network = &wanPort{r.links.Attach(c.Node), ips, c.Servers}
 	}})
 	return r
-}
-
-// regionalPort drops the probes from and to the released server.
-type regionalPort struct {
-	wanPort
-	self, released string
-}
-
-func (p *regionalPort) Dial(ctx context.Context, address string) (net.Conn, error) {
-	peer := p.servers[slices.IndexFunc(p.servers, func(s node.Server) bool { return s.Address == address })].Name
-	conn, err := p.wanPort.Dial(ctx, address)
-	if err == nil && (peer == p.released || p.self == p.released) {
-		conn = probeless{conn}
-	}
-	return conn, err
-}
-
-// probeless gives a probe's preamble a kind that the peer does not know.
-type probeless struct{ net.Conn }
-
-func (c probeless) Write(b []byte) (int, error) {
-	const kindProbe, kindUnknown = 9, 255
-	if len(b) > 5 && string(b[:4]) == "HFRP" && b[5] == kindProbe {
-		b = slices.Clone(b)
-		b[5] = kindUnknown
-	}
-	return c.Conn.Write(b)
 }
 
 func (r *regional) status(name string) api.Partition {
@@ -170,7 +142,7 @@ func TestTransferToFarFollowerUnderLoad(t *testing.T) {
 	for _, perSecond := range []int{200, 2000} {
 		t.Run(fmt.Sprint(perSecond), func(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
-				r := newRegional(t, options.LeaderPlacement{}, "")
+				r := newRegional(t, options.LeaderPlacement{})
 				r.choose("a")
 				stop := r.load(perSecond)
 				for _, to := range []string{"c", "a"} {
@@ -190,7 +162,7 @@ func TestTransferToFarFollowerUnderLoad(t *testing.T) {
 func TestTransferToStoppedFollower(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		r := newRegional(t, options.LeaderPlacement{}, "")
+		r := newRegional(t, options.LeaderPlacement{})
 		r.choose("a")
 		r.Stop("c")
 		r.Put("a", "k", "v2")
@@ -206,7 +178,7 @@ func TestPlacementByLatency(t *testing.T) {
 	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		r := newRegional(t, options.LeaderPlacement{Mode: options.PlacementOff}, "")
+		r := newRegional(t, options.LeaderPlacement{Mode: options.PlacementOff})
 		r.choose("c")
 		r.stays("c", 50*time.Second, "is off")
 		want := []api.PlacementVoter{
@@ -236,7 +208,7 @@ func TestPlacementLeavesSlowLeader(t *testing.T) {
 	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		r := newRegional(t, options.LeaderPlacement{PreferredLocality: "region=a"}, "")
+		r := newRegional(t, options.LeaderPlacement{PreferredLocality: "region=a"})
 		r.choose("a")
 		time.Sleep(5 * time.Second)
 		stop := r.load(20)
@@ -254,7 +226,7 @@ func TestPlacementRespectsManualTransfer(t *testing.T) {
 	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		r := newRegional(t, options.LeaderPlacement{PreferredLocality: "region=a"}, "")
+		r := newRegional(t, options.LeaderPlacement{PreferredLocality: "region=a"})
 		r.choose("a")
 		r.choose("c")
 		r.Stop("a")
@@ -270,7 +242,7 @@ func TestPlacementRespectsManualTransfer(t *testing.T) {
 func TestPlacementOfNewCluster(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		r := newRegional(t, options.LeaderPlacement{}, "")
+		r := newRegional(t, options.LeaderPlacement{})
 		for range 150 {
 			for _, name := range []string{"a", "b", "c"} {
 				p := r.status(name).Placement // nil until raft runs
@@ -286,7 +258,7 @@ func TestPlacementOfNewCluster(t *testing.T) {
 func TestPlacementAvoidsUnfitServers(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		r := newRegional(t, options.LeaderPlacement{Mode: options.PlacementOff}, "")
+		r := newRegional(t, options.LeaderPlacement{Mode: options.PlacementOff})
 		r.choose("a")
 		r.setPolicy(options.LeaderPlacement{PreferredLocality: "region=c"})
 		ineligible := func(want string) {
@@ -316,16 +288,5 @@ func TestPlacementAvoidsUnfitServers(t *testing.T) {
 		r.Thaw()
 		r.stays("a", 25*time.Second, "")
 		r.moves([]string{"c"}, "locality", time.Minute)
-	})
-}
-
-func TestPlacementWithReleasedServer(t *testing.T) {
-	t.Parallel()
-	virtual.Test(t, func(t *testing.T) {
-		r := newRegional(t, options.LeaderPlacement{Mode: options.PlacementOff}, "b")
-		r.choose("b")
-		r.choose("c")
-		r.setPolicy(options.LeaderPlacement{PreferredLocality: "region=a"})
-		r.stays("c", 50*time.Second, "until server b reports its latency")
 	})
 }

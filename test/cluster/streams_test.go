@@ -64,25 +64,17 @@ func (s *sniffer) requests(b []byte) (all []string) {
 	return all
 }
 
-// withoutStreams hides the offer of streams, so that each end sees the other behave as 0.3.0 does.
-func withoutStreams(b []byte) []byte {
-	return bytes.Replace(b, []byte("holdfast-streams/1"), []byte("holdfast-streams/0"), 1)
-}
-
 func withoutViews(cfg *node.Config) { cfg.Restrictions.DisableCache = true }
 
 // A relayNetwork tracks the connections on which a client node without TLS sends requests.
 type relayNetwork struct {
 	node.Network
-	old    atomic.Bool // see withoutStreams
 	dialed atomic.Int32
 	conns  sync.Map // the open ones, as *relayConn
 }
 
-func newRelayNetwork(c *Cluster, old bool) *relayNetwork {
-	n := &relayNetwork{Network: &view{net: c.net, node: "web"}}
-	n.old.Store(old)
-	return n
+func newRelayNetwork(c *Cluster) *relayNetwork {
+	return &relayNetwork{Network: &view{net: c.net, node: "web"}}
 }
 
 // Dial implements node.Network.
@@ -117,8 +109,6 @@ func (c *relayConn) Write(b []byte) (int, error) {
 	case bytes.HasPrefix(b, []byte("HFRP")) && b[5] == kindAPI:
 		c.network.dialed.Add(1)
 		c.network.conns.Store(c, true)
-	case c.network.old.Load():
-		b = withoutStreams(b)
 	}
 	return c.Conn.Write(b)
 }
@@ -153,7 +143,7 @@ func (c *Cluster) changeKey(at *node.Client, results <-chan reading, count int) 
 	}
 }
 
-// The watches exceed the 100 streams that HTTP/2 assumes at first. The test fails if servers decline streams.
+// The watches exceed the 100 streams that HTTP/2 assumes at first.
 func TestWatchesShareAConnection(t *testing.T) {
 	tier.Costly(t)
 	t.Parallel()
@@ -172,7 +162,7 @@ func TestWatchesShareAConnection(t *testing.T) {
 				// A node changes servers while they become ready, and its own watch would keep the first connection open.
 				c.Put(c.Leader("default"), "k", "first")
 				time.Sleep(2 * time.Second) // virtual
-				network := newRelayNetwork(c, false)
+				network := newRelayNetwork(c)
 				client := c.clientOn(network, "web", "a")
 				c.awaitResponse(client, "/v1/health/state/passing", `"web"`)
 				results := c.watchKey(client, watches)
@@ -199,7 +189,7 @@ func TestSilentRelayConnection(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 1, Configure: gossiping})
-		network := newRelayNetwork(c, false)
+		network := newRelayNetwork(c)
 		client := c.clientOn(network, "web", "a")
 		c.awaitResponse(client, "/v1/health/state/passing", `"web"`)
 		results := c.watchKey(client, 1)
@@ -211,33 +201,13 @@ func TestSilentRelayConnection(t *testing.T) {
 	})
 }
 
-func TestStreamsStartWhenTheServerIsUpgraded(t *testing.T) {
-	t.Parallel()
-	virtual.Test(t, func(t *testing.T) {
-		c := New(t, Options{Servers: 1, Configure: gossiping})
-		network := newRelayNetwork(c, true)
-		client := c.clientOn(network, "web", "a")
-		for _, old := range []bool{true, false, true} {
-			network.old.Store(old)
-			c.Stop("a")
-			c.Start("a")
-			time.Sleep(12 * time.Second)
-			results := c.watchKey(client, 50)
-			if open := len(network.open()); (open >= 50) != old {
-				t.Errorf("old is %v, and %d connections are open", old, open)
-			}
-			c.changeKey(client, results, 50)
-		}
-	})
-}
-
 // Streams need no connections, but memory. Refusing some disturbs no other, although a refusal asks to close the connection.
 func TestStreamsAreChargedForMemory(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		const flood = 300
 		c := New(t, Options{Servers: 1, Configure: limitedTo(&node.Limits{MaxConns: 16, Memory: 24 << 20})})
-		network := newRelayNetwork(c, false)
+		network := newRelayNetwork(c)
 		client := c.clientOn(network, "web", "a")
 		c.awaitResponse(client, "/v1/health/state/passing", `"web"`)
 		network.dialed.Store(0)

@@ -85,7 +85,7 @@ func TestGossipAloneRemovesNoNode(t *testing.T) {
 	})
 }
 
-// An event that a client node gossips itself, as earlier releases do, is ignored. One that passes through the servers is delivered.
+// An event that a client node gossips itself is ignored. One that passes through the servers is delivered.
 func TestOnlyServersFireEvents(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -17,6 +17,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/miekg/dns"
+	"golang.org/x/net/http2/hpack"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -213,10 +214,10 @@ func TestViews(t *testing.T) {
 	})
 }
 
-// viewlessNetwork makes servers respond as releases without views do, by changing the path that client nodes request.
+// viewlessNetwork makes servers refuse views, by changing the path that client nodes request.
 type viewlessNetwork struct {
 	node.Network
-	old *atomic.Bool
+	refuses *atomic.Bool
 }
 
 // Dial implements node.Network.
@@ -225,18 +226,18 @@ func (n viewlessNetwork) Dial(ctx context.Context, address string) (net.Conn, er
 	if err != nil {
 		return nil, err
 	}
-	return viewlessConn{conn, n.old}, nil
+	return viewlessConn{conn, n.refuses}, nil
 }
 
 type viewlessConn struct {
 	net.Conn
-	old *atomic.Bool
+	refuses *atomic.Bool
 }
 
 // Write implements net.Conn.
 func (c viewlessConn) Write(b []byte) (int, error) {
-	if c.old.Load() {
-		b = bytes.Replace(withoutStreams(b), []byte("GET /_views "), []byte("GET /_other "), 1)
+	if c.refuses.Load() {
+		b = bytes.Replace(b, hpack.AppendHuffmanString(nil, "/_link/views"), hpack.AppendHuffmanString(nil, "/_kiln/views"), 1)
 	}
 	return c.Conn.Write(b)
 }
@@ -247,11 +248,11 @@ func TestViewsFallBackToTheRelay(t *testing.T) {
 		const shop, names = "/v1/health/service/shop?cached", "127.0.0.1:8600"
 		c := New(t, Options{Servers: 1, Configure: gossiping})
 		always := viewlessNetwork{c.net.base, new(atomic.Bool)}
-		always.old.Store(true)
-		old := c.clientOn(always, "old", "a", func(cfg *node.Config) { cfg.DNSAddress, cfg.ListenDNS = names, c.net.base.Listen })
+		always.refuses.Store(true)
+		refused := c.clientOn(always, "refused", "a", func(cfg *node.Config) { cfg.DNSAddress, cfg.ListenDNS = names, c.net.base.Listen })
 		disabled := c.clientOn(c.net.base, "disabled", "a", func(cfg *node.Config) { cfg.Restrictions.DisableCache = true })
-		c.awaitResponse(old, "/v1/health/node/old", "passing")
-		for cl, cache := range map[*node.Client]string{old: "HIT", disabled: ""} {
+		c.awaitResponse(refused, "/v1/health/node/refused", "passing")
+		for cl, cache := range map[*node.Client]string{refused: "HIT", disabled: ""} {
 			c.registerInstance(cl, "x", "critical")
 			watch := c.watchAfter(cl, shop, c.read(cl, shop))
 			c.registerInstance(cl, "x", "passing")
@@ -272,7 +273,7 @@ func TestViewsFallBackToTheRelay(t *testing.T) {
 		}
 		watch := c.watchAfter(web, shop+"&wait=1m", last)
 		time.Sleep(20 * time.Second)
-		network.old.Store(true)
+		network.refuses.Store(true)
 		c.Stop("a")
 		c.Start("a")
 		if r := <-watch; r.fromView() || r.index() != last.index() || time.Since(start) < time.Minute || time.Since(start) > 70*time.Second {

@@ -10,7 +10,7 @@ import (
 )
 
 // A leader states its outline in the field Leader of a request, after statementPrefix. Raft ignores that field if the header
-// has an address, so earlier releases accept the request. Their own requests show only the entries that they name.
+// has an address.
 const statementPrefix = "\x00outline"
 
 // appendSpans is how many terms an append states. If the logs differ before those, the follower rejects appends until the

@@ -18,7 +18,7 @@ import (
 //     namesake has an ID of its own. It may be an empty replacement, which is not admitted until this server restores the quorum.
 //   - A server without such a store yields to every namesake, so that it does not displace one.
 
-// isTwin reports whether a server of this one's cluster is its twin. Earlier releases announce no store, and may be copies.
+// isTwin reports whether a server of this one's cluster is its twin. One that announces no store may be a copy.
 func (o *Options) isTwin(a *announcement) bool {
 	return a.Name == o.Node && (o.StoreID == "" || a.StoreID == "" || a.StoreID == o.StoreID)
 }

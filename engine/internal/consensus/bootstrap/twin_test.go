@@ -46,7 +46,7 @@ func TestFindTwin(t *testing.T) {
 		"a copy":                        {storeID: "first", known: original, want: original},
 		"another store":                 {storeID: "other", known: original},
 		"no store":                      {known: original, want: original},
-		"an earlier release":            {storeID: "first", known: older, want: older},
+		"no store is announced":         {storeID: "first", known: older, want: older},
 		"another cluster":               {known: foreign},
 		"where a peer has it":           {storeID: "first", known: peer, want: original},
 		"only retry_join leads to them": {storeID: "first", known: foreign, join: []string{peer.Address}, want: original},

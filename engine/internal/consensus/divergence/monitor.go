@@ -267,9 +267,9 @@ type Quarantine struct {
 	Majority Digest `json:"majority"`
 	// SupportedLevel is the newest format level of the binary that computed Own. 0.2.0 omits it.
 	SupportedLevel uint64 `json:"supported_level,omitempty"`
-	// Lost replaces the digests if the server has applied entries that a leader lacks. Releases before 0.5.0 ignore it.
+	// Lost replaces the digests if the server has applied entries that a leader lacks.
 	Lost *Loss `json:"lost,omitempty"`
-	// Claim replaces the digests if the server is a member of another cluster. Releases before 0.6.0 ignore it.
+	// Claim replaces the digests if the server is a member of another cluster.
 	Claim *Claim `json:"claim,omitempty"`
 }
 

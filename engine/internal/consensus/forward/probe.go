@@ -10,8 +10,8 @@ import (
 	"time"
 )
 
-// A probe tests the connection that writes use, and asks the leader whether it can commit. It is a read that no version can
-// parse as a query, so older leaders refuse it, which tests the connection just as well.
+// A probe tests the connection that writes use, and asks the leader whether it can commit. It is a read that cannot be
+// parsed as a query.
 
 // Probe returns a probe. Its deadline expires after timeout.
 func (p *Calls) Probe(timeout time.Duration) *Call {

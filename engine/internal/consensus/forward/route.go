@@ -10,8 +10,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// A route call is an HTTP request without a body, for one of the leader's routes. Like a probe, it is a read that no version
-// can parse as a query, so older leaders refuse it.
+// A route call is an HTTP request without a body, for one of the leader's routes. Like a probe, it is a read that cannot be
+// parsed as a query.
 
 // Route returns a route call. Its deadline expires after timeout.
 func (p *Calls) Route(method, path string, timeout time.Duration) *Call {

@@ -28,8 +28,9 @@ import (
 // errReplaced stops a server that is no longer a member of the cluster.
 var errReplaced = errors.New("this store is no longer a member of the cluster")
 
-// errNoReadmission postpones the removal of a departed server, because an earlier release would make it exit if it returned.
-var errNoReadmission = errors.New("not all servers can readmit a former member: upgrade them")
+// errNoReadmission postpones the removal of a departed server, because a leader with a fixed list of servers would make it exit
+// if it returned.
+var errNoReadmission = errors.New("not all servers can readmit a former member, because some have a fixed list of servers")
 
 // noReplacement is sent instead of a server ID to a server that was removed, or abandoned in a recovery.
 const noReplacement = "one that is to come"
@@ -54,8 +55,7 @@ type autopilot struct {
 	term          uint64               // in which this server leads
 	termStart     time.Time            // the start of that term
 	healthySince  map[string]time.Time // by server ID
-	noDemoteUntil time.Time            // no demotion before this time, because a server's version prevented the last
-	noRemoveUntil time.Time            // likewise for the removal of a departed server
+	noRemoveUntil time.Time            // no departed server is removed before this time, after errNoReadmission
 	granted       grant
 }
 
@@ -194,17 +194,11 @@ func (a *autopilot) lead(v *replica.LeaderInfo) {
 	requests := a.asking(now)
 	observe := func() *quorum.Membership { return a.view(v, time.Now()) }
 	rules := a.currentRules()
-	if now.Before(a.noDemoteUntil) {
-		rules.DemoteAfter, rules.Interchangeable = 0, false
-	}
 	rules.KeepDeparted = now.Before(a.noRemoveUntil)
 	change, why := nextVerified(observe, requests, rules, a.verifyRequest)
 	if change.Kind != quorum.None {
 		if err := a.apply(change); err != nil {
-			switch { // both last until an upgrade
-			case change.Kind == quorum.Demote && errors.Is(err, peernet.ErrRejected):
-				a.noDemoteUntil = now.Add(time.Minute)
-			case change.Kind == quorum.Remove && (errors.Is(err, peernet.ErrRejected) || errors.Is(err, errNoReadmission)):
+			if errors.Is(err, errNoReadmission) {
 				a.noRemoveUntil = now.Add(time.Minute)
 			}
 			a.m.log.Warn("could not change the raft configuration", "change", describe(change), "error", err)
@@ -226,8 +220,6 @@ func (a *autopilot) verifySuccessor(s raft.Server) error {
 	id := string(s.ID)
 	response, err := a.m.greet(ctx, peernet.NodeOf(id), string(s.Address))
 	switch {
-	case errors.Is(err, peernet.ErrRejected): // its version has no hello, and no demotion
-		return nil
 	case err != nil:
 		return fmt.Errorf("%w: server %s is unreachable: %w", contract.ErrRefused, id, err)
 	case !response.Voter:
@@ -349,23 +341,13 @@ func later(a, b time.Time) time.Time {
 	return b
 }
 
-// verifyVersions returns an error if a server runs a version without server IDs, which would try to reach a node's
-// original store. It also reports whether all responding servers would readmit a former member if they led.
-func (a *autopilot) verifyVersions() (readmit bool, err error) {
+// allReadmit reports whether all responding servers would readmit a former member if they led.
+func (a *autopilot) allReadmit() bool {
 	ctx, cancel := context.WithTimeout(a.m.ctx, peernet.HandshakeTimeout)
 	defer cancel()
-	readmit = true
-	// A removed server that is down would delay every change by the timeout.
+	// A removed server that is down would delay the change by the timeout.
 	present := slices.DeleteFunc(slices.Clone(a.m.others.all()), func(s contract.Server) bool { return s.Removed != 0 })
-	for _, g := range a.m.greetEach(ctx, present) {
-		if errors.Is(g.err, peernet.ErrRejected) {
-			return false, fmt.Errorf("server %s does not support the join protocol: upgrade it first (%w)", g.server.Name, g.err)
-		}
-		if g.err == nil && !g.Readmits {
-			readmit = false
-		}
-	}
-	return readmit, nil
+	return !slices.ContainsFunc(a.m.greetEach(ctx, present), func(g greeting) bool { return g.err == nil && !g.Readmits })
 }
 
 // verifyRequest returns an error unless the sender of a request still runs. A server that restarts while it joins takes
@@ -386,11 +368,7 @@ func (a *autopilot) verifyRequest(s quorum.Server) error {
 // apply changes the raft configuration, and returns when the change is committed.
 func (a *autopilot) apply(c quorum.Change) error {
 	m := a.m
-	readmit, err := a.verifyVersions()
-	if err != nil {
-		return err
-	}
-	if c.Kind == quorum.Remove && c.Request.ID == "" && !readmit {
+	if c.Kind == quorum.Remove && c.Request.ID == "" && !a.allReadmit() {
 		return errNoReadmission
 	}
 	id, addr := raft.ServerID(c.Server.ID), raft.ServerAddress(c.Server.Address)

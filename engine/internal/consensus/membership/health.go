@@ -215,17 +215,13 @@ func (r *healthTracker) follow(v *replica.LeaderInfo) error {
 	return nil
 }
 
-// guessSize stands in for the Size that a leader of 0.6.0 does not report. An upgrade by instance refresh replaces that leader while
+// guessSize stands in for the Size that a leader of the previous release does not report. An upgrade by instance refresh replaces that leader while
 // the cluster has one server more than usual, so an even number counts as the odd one below it.
 func guessSize(servers int) int { return servers - (servers+1)%2 }
 
 func (r *healthTracker) ask(ctx context.Context, to peernet.Peer, after uint64) (members contract.Members, err error) {
 	q := url.Values{"after": {strconv.FormatUint(after, 10)}, "node_id": {r.self.nodeID}, "version": {r.self.version}, "locality": {r.self.locality}}
-	q.Set("expect", strconv.Itoa(r.m.opts.Expect))
 	err = r.m.r.Ask(ctx, to, http.MethodGet, "/members?"+q.Encode(), &members)
-	if errors.Is(err, peernet.ErrRejected) || errors.Is(err, contract.ErrNoSession) { // it supports no calls, or not this one
-		err = fmt.Errorf("%w: the leader, %s, runs an older version that does not report server health: upgrade it, or use ?stale", contract.ErrRefused, to.ID)
-	}
 	return members, err
 }
 

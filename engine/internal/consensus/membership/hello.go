@@ -33,7 +33,7 @@ type hello struct {
 	ID      string       `json:"id"` // its server ID, or the node name until raft runs
 	Address string       `json:"address"`
 	State   quorum.State `json:"state"`
-	// Lineage is nil from versions without lineages.
+	// Lineage is nil from a server that cannot read its own.
 	Lineage *lineage.Peer `json:"lineage,omitempty"`
 	// Asks requests a configuration change: the sender is missing from the raft configuration, or its voter status
 	// there is not the one that it wants.
@@ -233,7 +233,7 @@ func (m *Manager) respondToUnlisted(conn net.Conn, sent *hello) error {
 	return peernet.WriteMessage(conn, &w)
 }
 
-// refuseLineage reports whether the sender has another lineage. The response then says why, for a version that cannot compare them.
+// refuseLineage reports whether the sender has another lineage. The response then says why.
 func (m *Manager) refuseLineage(h *hello, w *helloResponse) bool {
 	err := m.checkLineage(h)
 	if err == nil {

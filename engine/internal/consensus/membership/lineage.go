@@ -101,7 +101,7 @@ func (m *Manager) lineageReport() lineage.Peer {
 	return self
 }
 
-// lineagePeer returns the report in a hello. It returns the zero value for versions without lineages.
+// lineagePeer returns the report in a hello. It returns the zero value for a hello without one.
 func (h *hello) lineagePeer() (p lineage.Peer) {
 	if h.Lineage != nil {
 		p = *h.Lineage
@@ -112,7 +112,7 @@ func (h *hello) lineagePeer() (p lineage.Peer) {
 
 // runsRaft reports whether the sender takes part in a raft group.
 func (h *hello) runsRaft() bool {
-	return h.State == quorum.Bootstrapped && (h.Lineage == nil || h.Lineage.Term > 0)
+	return h.State == quorum.Bootstrapped && h.Lineage != nil && h.Lineage.Term > 0
 }
 
 // checkLineage returns ErrOtherLineage if the sender of h belongs to another lineage. In that case, nothing that it reports

@@ -37,10 +37,8 @@ type Options struct {
 	// so that a majority may bootstrap it.
 	Joins, New bool
 	Timing     contract.Timing
-	// Discovers means that the configuration does not name the servers, so that any may replace another. Expect is this
-	// server's bootstrap_expect, or 0. Only leaders up to release 0.5.0 use it.
+	// Discovers means that the configuration does not name the servers, so that any may replace another.
 	Discovers bool
-	Expect    int
 	// Presence, if set, returns what gossip knows of a node. Without it, no server is removed automatically.
 	Presence func(node string) quorum.Presence
 	// ReconnectTimeout is how long a failed server is expected to return.

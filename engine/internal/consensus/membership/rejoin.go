@@ -46,11 +46,11 @@ const (
 // A rejoinRequest is the part of a hello that requests permission to set a corrupt log aside.
 type rejoinRequest struct {
 	Cause string `json:"cause"` // names the file
-	// Older means that the cause is vfs.ErrOlderStore, and names its own remedy. Releases before 0.6.0 ignore it.
+	// Older means that the cause is vfs.ErrOlderStore, and names its own remedy.
 	Older bool `json:"older,omitempty"`
 }
 
-// A rejoinResponse is the leader's decision. Other servers and older versions send none.
+// A rejoinResponse is the leader's decision. Other servers send none.
 type rejoinResponse struct {
 	Granted  bool `json:"granted,omitempty"`
 	Disabled bool `json:"disabled,omitempty"`

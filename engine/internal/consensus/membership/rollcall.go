@@ -4,12 +4,10 @@
 package membership
 
 import (
-	"errors"
 	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
 
 const (
@@ -73,12 +71,11 @@ func newRollCall(self string, now time.Time, heartbeat time.Duration) *rollCall 
 // record adds the result of a hello.
 func (c *rollCall) record(g greeting) {
 	node := g.server.Name
-	running := g.err == nil || errors.Is(g.err, peernet.ErrRejected) // the first release refuses a hello
-	if running && !slices.Contains(c.responded, node) {
-		c.responded = append(c.responded, node)
-	}
 	if g.err != nil {
 		return
+	}
+	if !slices.Contains(c.responded, node) {
+		c.responded = append(c.responded, node)
 	}
 	_, repeated := c.logs[node]
 	if !repeated { // a later term belongs to an election that this server has not voted in, and must not refuse

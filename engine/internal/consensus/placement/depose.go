@@ -97,7 +97,7 @@ type Follower struct {
 	Responds bool
 	// Silence is the time since it last acknowledged a request.
 	Silence time.Duration
-	// Connected means that it reports working links to a majority. Older versions do not.
+	// Connected means that it reports working links to a majority.
 	Connected bool
 	// Last is the last index that it has acknowledged, and Complete whether that covers all committed entries.
 	Last     uint64
@@ -118,11 +118,9 @@ type Follower struct {
 // A Check is a follower's response to a request to test its disks.
 type Check struct {
 	// Age is the time since the response.
-	Age time.Duration
-	// Report is nil for a version without probes.
-	Report *Report
-	// Disk is nil for a version that does not test its disks.
-	Disk *DiskTest
+	Age    time.Duration
+	Report Report
+	Disk   DiskTest
 }
 
 // A DiskTest is the result of one write to a server's log.
@@ -136,7 +134,7 @@ type DiskTest struct {
 
 // Took returns the duration of the test write, or 0 without one. c may be nil.
 func (c *Check) Took() time.Duration {
-	if c == nil || c.Disk == nil {
+	if c == nil {
 		return 0
 	}
 	return c.Disk.Took
@@ -226,7 +224,7 @@ func reachedOnlyBy(working, followers []Follower) (most int) {
 	// A follower counts the leader but not itself, so it reports this number if it reaches the same servers as the leader.
 	heard := len(filter(followers, func(f Follower) bool { return f.Silence <= reportLag }))
 	for _, f := range working {
-		if f.Check != nil && f.Check.Report != nil {
+		if f.Check != nil {
 			most = max(most, f.Check.Report.Peers-heard)
 		}
 	}
@@ -239,7 +237,7 @@ func (s Symptom) renewChecks(followers []Follower, ifFit bool) (due []string) {
 		f := &followers[i]
 		if c := f.Check; c != nil {
 			predates := c.Age+c.Took() > s.For
-			lacksWrite := c.Disk != nil && c.Disk.Skipped && !ifFit
+			lacksWrite := c.Disk.Skipped && !ifFit
 			if predates || lacksWrite {
 				f.Check = nil
 			}
@@ -310,9 +308,9 @@ func (s Symptom) works(f Follower) bool {
 		// A follower whose disks hang still responds to checks. If it responds only to heartbeats, the network is at fault.
 		return s.Trouble == Uncommitted && f.Unanswered >= unansweredLimit
 	case s.Trouble == Uncommitted: // otherwise its disks may be the cause, or may have just recovered
-		return c.Disk != nil && c.Disk.Written && speedupFactor*c.Took() <= s.For && c.Age >= ackTime+2*c.Took()
+		return c.Disk.Written && speedupFactor*c.Took() <= s.For && c.Age >= ackTime+2*c.Took()
 	case s.Trouble == Stalled:
-		return c.Disk == nil || c.Disk.Written
+		return c.Disk.Written
 	}
 	return true // this leader can still vote and store entries
 }
@@ -325,8 +323,8 @@ func (s Symptom) isHealthier(f Follower) bool {
 	case Uncommitted:
 		return true
 	default: // the test takes two flushes
-		settled := c.Report == nil || c.Report.FitFor >= s.Limit
-		fast := c.Disk == nil || (c.Disk.Written && c.Took() <= 2*fastWrite)
+		settled := c.Report.FitFor >= s.Limit
+		fast := c.Disk.Written && c.Took() <= 2*fastWrite
 		return f.fitness() == Fit && settled && fast
 	}
 }
@@ -346,9 +344,6 @@ func (s Symptom) describe() string {
 func evidence(f Follower) string {
 	if f.Check == nil {
 		return fmt.Sprintf("server %s responds to heartbeats, but not to checks of its disks", f.ID)
-	}
-	if f.Check.Disk == nil {
-		return fmt.Sprintf("server %s keeps up with the log, but its version cannot test its disks", f.ID)
 	}
 	return fmt.Sprintf("server %s completed a test write in %v", f.ID, f.Check.Took().Round(10*time.Microsecond))
 }

@@ -24,19 +24,17 @@ func TestDecide(t *testing.T) {
 		lingering   = Symptom{Trouble: BadDisk, For: 6 * s, Limit: 5 * s, SharedLatency: 50 * ms}
 		slow        = Symptom{Trouble: BadDisk, For: 6 * s, Limit: 5 * s}
 
-		healthy    = func(*Follower) {}
-		unchecked  = func(f *Follower) { f.Check = nil }
-		dead       = func(f *Follower) { f.Responds, f.Check = false, nil }
-		gone       = func(f *Follower) { dead(f); f.Silence = time.Minute }
-		lagging    = func(f *Follower) { f.Last, f.Complete = 5, false }
-		ahead      = func(f *Follower) { f.Last++; f.Check.Disk.Last.Index++ }
-		tried      = func(f *Follower) { f.Tried = true }
-		unfit      = func(f *Follower) { f.Check.Report.Unfit = "its log is on the side disk" }
-		skipped    = func(f *Follower) { unfit(f); f.Check.Disk = &DiskTest{Skipped: true} }
-		failing    = func(f *Follower) { f.Check.Disk.Written = false }
-		recovered  = func(f *Follower) { f.Check.Report.FitFor = s }
-		noDiskTest = func(f *Follower) { f.Check.Disk = nil }
-		noProbes   = func(f *Follower) { f.Check = &Check{} }
+		healthy   = func(*Follower) {}
+		unchecked = func(f *Follower) { f.Check = nil }
+		dead      = func(f *Follower) { f.Responds, f.Check = false, nil }
+		gone      = func(f *Follower) { dead(f); f.Silence = time.Minute }
+		lagging   = func(f *Follower) { f.Last, f.Complete = 5, false }
+		ahead     = func(f *Follower) { f.Last++; f.Check.Disk.Last.Index++ }
+		tried     = func(f *Follower) { f.Tried = true }
+		unfit     = func(f *Follower) { f.Check.Report.Fitness = AtRisk }
+		skipped   = func(f *Follower) { unfit(f); f.Check.Disk = DiskTest{Skipped: true} }
+		failing   = func(f *Follower) { f.Check.Disk.Written = false }
+		recovered = func(f *Follower) { f.Check.Report.FitFor = s }
 	)
 	lasting := func(s Symptom, d time.Duration) Symptom { s.For = d; return s }
 	after := func(s Symptom, b Backoff) Symptom { s.Backoff = b; return s }
@@ -88,8 +86,6 @@ func TestDecide(t *testing.T) {
 		"a sole voter":                       {stalled, nil, "", ""},
 		"three of four followers":            {stalled, of(dead, healthy, healthy, healthy), "c", ""},
 		"two of four followers":              {stalled, of(dead, dead, healthy, healthy), "", ""},
-		"older versions":                     {stalled, of(noDiskTest, noProbes), "b", ""},
-		"older versions on slow disks":       {stalled, of(all(noProbes, storing(219*ms)), all(noProbes, storing(219*ms))), "", ""},
 		"stalled again soon":                 {after(stalled, Backoff{Count: 1, Age: s}), of(healthy, healthy), "", ""},
 		"stalled again later":                {after(stalled, Backoff{Count: 1, Age: 3 * s}), of(healthy, healthy), "b", ""},
 		"the pause doubles":                  {after(stalled, Backoff{Count: 2, Age: 3 * s}), of(healthy, healthy), "", ""},
@@ -110,7 +106,6 @@ func TestDecide(t *testing.T) {
 		"followers are on slow data disks":   {onSide, of(all(unchecked, stored(120*ms)), all(unchecked, stored(120*ms))), "", ""},
 		"an idle follower's disk hangs":      {onSide, of(failing, skipped), "", ""},
 		"an old check is repeated":           {onSide, of(all(skipped, aged(4*s)), skipped), "", "b"},
-		"an older version on its side disk":  {onSide, of(all(noDiskTest, unfit), noDiskTest), "c", ""},
 		"on the side disk again soon":        {after(onSide, Backoff{Count: 2, Age: 19 * s}), of(healthy, healthy), "", ""},
 		"on the side disk again later":       {after(onSide, Backoff{Count: 2, Age: 21 * s}), of(healthy, healthy), "b", ""},
 		"only the leader is slow":            {slow, of(healthy, healthy), "b", ""},
@@ -132,14 +127,13 @@ func TestDecide(t *testing.T) {
 		"one is silent, one disk hangs":      {lasting(uncommitted, 11*s), of(all(cutOff, storing(11*s), failing), dead), "", ""},
 		"some are silent, entries arrive":    {lasting(uncommitted, 11*s), of(aged(2*s), all(storing(11*s), failing), dead, dead), "", ""},
 		"one is silent, one gets a snapshot": {lasting(uncommitted, 11*s), of(all(cutOff, storing(11*s), lagging), dead), "", ""},
-		"older versions give no evidence":    {uncommitted, of(all(cutOff, noDiskTest), all(cutOff, noDiskTest)), "", ""},
 		"uncommitted in a later term":        {after(uncommitted, Backoff{Count: 1, Age: time.Minute}), of(cutOff, cutOff), "", ""},
 		"uncommitted twice as long in it":    {after(lasting(uncommitted, 11*s), Backoff{Count: 1, Age: time.Minute}), of(all(cutOff, storing(11*s)), all(cutOff, storing(11*s))), "b", ""},
 	} {
 		h := Health{Symptoms: []Symptom{tc.symptom}}
 		for i, change := range tc.followers {
 			f := Follower{ID: string(rune('b' + i)), Responds: true, Last: 10, Complete: true, Stored: ms, Check: &Check{
-				Report: &Report{FitFor: time.Hour}, Disk: &DiskTest{Written: true, Took: 2 * ms, Last: lineage.Position{Term: 2, Index: 10}},
+				Report: Report{FitFor: time.Hour}, Disk: DiskTest{Written: true, Took: 2 * ms, Last: lineage.Position{Term: 2, Index: 10}},
 			}}
 			change(&f)
 			h.Followers = append(h.Followers, f)
@@ -160,7 +154,7 @@ func TestDecideConsidersAllTroubles(t *testing.T) {
 		t.Fatalf("without checks: %+v", v)
 	}
 	for i := range h.Followers {
-		h.Followers[i].Check = &Check{Age: 2 * time.Second, Disk: &DiskTest{Written: true, Took: 3 * time.Millisecond}}
+		h.Followers[i].Check = &Check{Age: 2 * time.Second, Disk: DiskTest{Written: true, Took: 3 * time.Millisecond}}
 	}
 	const why = "no entry has been committed for 1m0s, and server b completed a test write in 3ms"
 	if v := h.Decide(); v.Trouble != Uncommitted || v.Why != why {
@@ -169,7 +163,7 @@ func TestDecideConsidersAllTroubles(t *testing.T) {
 }
 
 func TestFollowerIsNotBlamedForItsLeader(t *testing.T) {
-	check := &Check{Disk: &DiskTest{Written: true}}
+	check := &Check{Disk: DiskTest{Written: true}}
 	b := Follower{ID: "b", Check: check, Reported: Impaired}
 	c := Follower{ID: "c", Check: check}
 	for trouble, want := range map[Trouble]bool{Uncommitted: true, Requested: false} {

@@ -47,23 +47,17 @@ type Report struct {
 	// Unfit is why the server should not become leader. If it is empty, FitFor is how long the server has been fit.
 	Unfit  string        `json:"unfit,omitempty"`
 	FitFor time.Duration `json:"fit_for,omitempty"`
-	// Fitness grades Unfit, and Store is the verdict on the server's store. Versions before 0.4.0 send neither.
+	// Fitness grades Unfit, and Store is the verdict on the server's store.
 	Fitness Fitness       `json:"fitness,omitempty"`
 	Store   api.Condition `json:"store,omitzero"`
-	// Space is nil for versions before 0.5.0.
+	// Space is set in the response to a probe.
 	Space *space.Report `json:"space,omitempty"`
 }
-
-// fullInOlderVersion is the Unfit of a server of version 0.3.0 that would refuse new data.
-const fullInOlderVersion = "its disk is full"
-
-// DiskFull reports whether a server of any version has said that it has no space for new data.
-func (r *Report) DiskFull() bool { return r.Store.Full || r.Unfit == fullInOlderVersion }
 
 // A Voter is a server as the leader sees it.
 type Voter struct {
 	ID string
-	// Report is zero unless Reports is set. Older versions send none.
+	// Report is zero unless Reports is set.
 	Report
 
 	Reports bool
@@ -153,7 +147,7 @@ func (v *Situation) wishes() ([]wish, string) {
 	for i := range v.Others {
 		s := &v.Others[i]
 		if s.Down == 0 && !s.Reports { // no quorum latency includes this server, so all may be wrong
-			return nil, fmt.Sprintf("paused until server %s reports its latency, which older versions do not", s.ID)
+			return nil, fmt.Sprintf("paused until server %s reports its latency", s.ID)
 		}
 		lowest = lower(lowest, s.Latency)
 		if s.Ineligible(leader) == "" {

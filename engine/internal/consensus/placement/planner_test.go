@@ -73,7 +73,7 @@ func TestPlanner(t *testing.T) {
 		"target has recovered":  {func(v scene) { v.b.FitFor = 0 }, outcome{"b", Latency, 30 * s}, ""},
 		"slow, target restarts": {func(v scene) { v.a.Latency, v.b.FitFor, v.c.Lagging = 260*ms, 0, true }, outcome{"b", SlowLeader, 14 * s}, ""},
 
-		"an older version":      {func(v scene) { *v.c = Voter{ID: "c"} }, outcome{}, "until server c reports"},
+		"no report yet":         {func(v scene) { *v.c = Voter{ID: "c"} }, outcome{}, "until server c reports"},
 		"a lost voter":          {func(v scene) { *v.c = Voter{ID: "c", Down: time.Hour} }, toB, ""},
 		"a voter has stopped":   {func(v scene) { *v.c = Voter{ID: "c", Down: 5 * s} }, outcome{"b", Latency, 40 * s}, "server c has just"},
 		"a voter has restarted": {func(v scene) { v.c.Uptime = 0 }, outcome{"b", Latency, 45 * s}, "server c has just"},

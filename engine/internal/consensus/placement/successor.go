@@ -40,31 +40,18 @@ func FitnessOf(c api.Condition) Fitness {
 	return Fit
 }
 
-// Grade returns the fitness in a report of any version.
-func (r *Report) Grade() Fitness {
-	if r.Unfit != "" && r.Fitness == Fit { // an older version is unfit, possibly because its disk is full
-		return Full
-	}
-	return r.Fitness
-}
-
 func (f Follower) fitness() Fitness {
 	switch c := f.Check; {
 	case c == nil && f.Reported >= Leaving: // only a check rules a follower out
 		return Leaving
 	case c == nil:
 		return unproven
-	case c.Disk != nil && !c.Disk.Written && !c.Disk.Skipped:
+	case !c.Disk.Written && !c.Disk.Skipped:
 		return Unable
-	case c.Report == nil:
-		return Fit
 	default:
-		return c.Report.Grade()
+		return c.Report.Fitness
 	}
 }
-
-// tested reports whether a follower has tested its disks, which versions before 0.3.0 cannot do.
-func (f Follower) tested() bool { return f.Check != nil && f.Check.Disk != nil }
 
 // rank orders successors, the best first. It is the only ranking, whatever the reason for the transfer.
 func (s Symptom) rank(a, b Follower) int {
@@ -72,7 +59,6 @@ func (s Symptom) rank(a, b Follower) int {
 	quality := cmp.Or(
 		cmp.Compare(a.fitness(), b.fitness()),
 		prefer(a.Connected, b.Connected),
-		prefer(a.tested(), b.tested()),
 		prefer(a.Unanswered == 0, b.Unanswered == 0),
 		cmp.Compare(s.reported(a), s.reported(b)),
 	)
@@ -131,7 +117,7 @@ func (s Symptom) bestAvailable(followers []Follower) Verdict {
 		return v
 	}
 	best := slices.MinFunc(successors, s.rank)
-	if waiting && (best.fitness() != Fit || !best.tested() || best.Tried) {
+	if waiting && (best.fitness() != Fit || best.Tried) {
 		return v
 	}
 	return Verdict{Trouble: s.Trouble, To: best.ID, Why: s.describe() + ", and " + evidence(best)}

@@ -4,7 +4,6 @@
 package placement
 
 import (
-	"encoding/json"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -30,7 +29,7 @@ type handicap struct {
 }
 
 func graded(fitness Fitness) func(*Follower) {
-	return func(f *Follower) { f.Check.Report = &Report{Unfit: "a reason", Fitness: fitness} }
+	return func(f *Follower) { f.Check.Report = Report{Unfit: "a reason", Fitness: fitness} }
 }
 
 var handicaps = []handicap{
@@ -43,13 +42,12 @@ var handicaps = []handicap{
 	{"short of space", graded(FitnessOf(api.Condition{State: api.StoreShortOfSpace, Full: true}))},
 	{"damaged", graded(FitnessOf(api.Condition{State: api.StoreDamaged}))},
 	{"stopping", graded(Leaving)},
-	{"unfit in an older version", graded(Fit)},
 	{"without links", func(f *Follower) { f.Connected = false }},
 }
 
 func healthyFollowers(count int) (all []Follower) {
 	for i := range count {
-		check := &Check{Age: 2 * time.Second, Report: &Report{FitFor: time.Hour}, Disk: &DiskTest{Written: true, Took: time.Millisecond}}
+		check := &Check{Age: 2 * time.Second, Report: Report{FitFor: time.Hour}, Disk: DiskTest{Written: true, Took: time.Millisecond}}
 		all = append(all, Follower{ID: string(rune('b' + i)), Responds: true, Connected: true, Last: 10, Complete: true, Check: check})
 	}
 	return all
@@ -124,7 +122,6 @@ func TestBestAvailable(t *testing.T) {
 		distant   = func(f *Follower) { f.Complete = false }
 		cutOff    = func(f *Follower) { f.Connected = false }
 		tried     = func(f *Follower) { f.Tried = true }
-		oldest    = func(f *Follower) { f.Check = &Check{} }
 	)
 	reported := func(fitness Fitness) change { return func(f *Follower) { f.Check, f.Reported = nil, fitness } }
 	after := func(s Symptom, count int, age time.Duration) Symptom {
@@ -144,8 +141,6 @@ func TestBestAvailable(t *testing.T) {
 		"a follower may lack the newest entries":  {late, lagging, distant, "c"},
 		"on slow disks, reports decide":           {late, reported(Full), unchecked, "c"},
 		"also between demoted servers":            {late, reported(Leaving), reported(Full), "c"},
-		"an untested server waits for checks":     {early, oldest, unchecked, ""},
-		"and loses to a tested one":               {early, oldest, healthy, "c"},
 		"a damaged leader still votes":            {reasons["damaged"], dead, graded(Impaired), "c"},
 		"all are damaged":                         {reasons["damaged"], graded(AtRisk), graded(AtRisk), ""},
 		"the next follower is tried":              {late, tried, healthy, "c"},
@@ -153,7 +148,7 @@ func TestBestAvailable(t *testing.T) {
 		"but not a dead one":                      {named, healthy, dead, ""},
 		"or one that lags":                        {named, healthy, lagging, ""},
 		"all are short of space":                  {full, graded(Full), graded(Full), ""},
-		"free space must be proven":               {full, unchecked, graded(Fit), ""},
+		"free space must be proven":               {full, unchecked, graded(Full), ""},
 		"a side disk beats a full disk":           {full, graded(Full), graded(AtRisk), "c"},
 		"a full leader still votes":               {full, dead, healthy, "c"},
 		"bad links may prevent checks":            {links, cutOff, unchecked, "c"},
@@ -166,20 +161,6 @@ func TestBestAvailable(t *testing.T) {
 		tc.c(&followers[1])
 		if v := decide(tc.symptom, followers); v.To != tc.to {
 			t.Errorf("%s: got %+v, want successor %q", name, v, tc.to)
-		}
-	}
-}
-
-func TestFullDisksOfEveryVersion(t *testing.T) {
-	for message, want := range map[string]bool{
-		`{}`:                           false,
-		`{"unfit":"it is not ready"}`:  false,
-		`{"unfit":"its disk is full"}`: true,
-		`{"store":{"state":"stalled","full":true}}`: true,
-	} {
-		var r Report
-		if err := json.Unmarshal([]byte(message), &r); err != nil || r.DiskFull() != want {
-			t.Errorf("%s: full is %v, want %v; %v", message, r.DiskFull(), want, err)
 		}
 	}
 }

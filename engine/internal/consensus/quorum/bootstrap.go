@@ -82,7 +82,7 @@ type Founder struct {
 	// Word is a nonce that changes each time the server starts.
 	Word   string
 	Expect int // the number of servers that bootstrap the cluster, or 0 if it starts no bootstrap
-	// Assists means that a server without Expect takes part in another's bootstrap. Earlier versions do not.
+	// Assists means that a server without Expect takes part in another's bootstrap.
 	Assists bool
 	// Set is the server's proposed set of founders, as "name/word" sorted by name. It is empty while too few are known.
 	Set []string

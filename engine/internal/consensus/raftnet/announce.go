@@ -12,9 +12,8 @@ import (
 // Raft reports a commit to its followers with the next append, or after 50 to 100 ms. Blocking queries and stale reads on a
 // follower would wait that long. So if no append follows a commit, the pipeline sends an empty one.
 //
-// A follower before 0.4.0 lacks limitCommit. It commits whatever it has up to the commit index of an accepted request,
-// including entries of a former leader that this one has not replaced yet. So the previous entry of an announcement is
-// never older than the commit that it reports.
+// A follower commits no further than the end of a request (limitCommit). So the previous entry of an announcement is never
+// older than the commit that it reports.
 
 // announceAfter is how long a commit waits for an append to report it. Under steady load, one always does.
 const announceAfter = time.Millisecond

@@ -19,25 +19,20 @@ import (
 // Every write waits for an append, so appends have their own connections, which are cheaper than raft's: no reflection, and no
 // copy of an entry on the follower. They also have a checksum.
 //
-// Heartbeats, votes and snapshots use raft's protocol, as do appends to a server that supports no other.
-
-// legacyFor is how long appends fall back to raft's protocol after a server has rejected the append protocol. The
-// server may be upgraded meanwhile.
-const legacyFor = 10 * time.Second
+// Heartbeats, votes and snapshots use raft's protocol, as does an append to a server that is still starting.
 
 // appendConns are a transport's connections for appends.
 type appendConns struct {
 	all peernet.ConnSet // dialed and accepted
 	mu  struct {
 		sync.Mutex
-		idle   map[peernet.Peer]*appendConn // between single appends; a pipeline owns its connection
-		legacy map[peernet.Peer]time.Time   // when a server was found to support only raft's protocol
+		idle map[peernet.Peer]*appendConn // between single appends; a pipeline owns its connection
 	}
 }
 
 func newAppendConns() *appendConns {
 	a := &appendConns{}
-	a.mu.idle, a.mu.legacy = map[peernet.Peer]*appendConn{}, map[peernet.Peer]time.Time{}
+	a.mu.idle = map[peernet.Peer]*appendConn{}
 	return a
 }
 
@@ -49,13 +44,13 @@ func (a *appendConns) add(conn net.Conn) (*appendConn, error) {
 	return &appendConn{Conn: tracked, r: bufio.NewReaderSize(tracked, 64<<10)}, nil
 }
 
-// take removes and returns the idle connection to a server, if any, and reports whether to use raft's protocol instead.
-func (a *appendConns) take(to peernet.Peer) (c *appendConn, legacy bool) {
+// take removes and returns the idle connection to a server, or nil.
+func (a *appendConns) take(to peernet.Peer) *appendConn {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	c = a.mu.idle[to]
+	c := a.mu.idle[to]
 	delete(a.mu.idle, to)
-	return c, c == nil && time.Since(a.mu.legacy[to]) < legacyFor
+	return c
 }
 
 func (a *appendConns) keep(to peernet.Peer, c *appendConn) {
@@ -66,12 +61,6 @@ func (a *appendConns) keep(to peernet.Peer, c *appendConn) {
 	if other != nil {
 		_ = other.Close() // it is idle
 	}
-}
-
-func (a *appendConns) markLegacy(to peernet.Peer) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	a.mu.legacy[to] = time.Now()
 }
 
 // appendConn is either end of a connection for appends. One goroutine may read while another writes.
@@ -140,18 +129,12 @@ func (t *Transport) send(id raft.ServerID, addr raft.ServerAddress, req *raft.Ap
 		return viaRaft()
 	}
 	to := peernet.Peer{ID: string(id), Addr: string(addr)}
-	c, legacy := t.appends.take(to)
-	if legacy {
-		return viaRaft()
-	}
+	c := t.appends.take(to)
 	if c == nil {
 		var err error
 		c, err = t.connect(t.ctx, to)
-		if errors.Is(err, peernet.ErrRejected) { // also from a server that is still starting
-			if err = viaRaft(); err == nil {
-				t.appends.markLegacy(to)
-			}
-			return err
+		if errors.Is(err, peernet.ErrRejected) { // a server that is starting accepts raft's connections first
+			return viaRaft()
 		}
 		if err != nil {
 			return err

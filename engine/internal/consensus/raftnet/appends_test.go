@@ -141,13 +141,11 @@ func TestAppendsShareAConnection(t *testing.T) {
 	})
 }
 
-func TestAppendsForAnOlderServer(t *testing.T) {
+func TestAppendsForAStartingServer(t *testing.T) {
 	withAppendee(t, func(t *testing.T, a *appendee) {
 		a.refusal = peernet.ErrRejected
 		a.arrives(t, 1)
-		a.arrives(t, 1)
-		a.refusal = nil // it was upgraded
-		time.Sleep(legacyFor)
+		a.refusal = nil
 		a.arrives(t, 2)
 	})
 }

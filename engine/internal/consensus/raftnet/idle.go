@@ -17,7 +17,7 @@ import (
 //  2. A follower that has already committed that index confirms so in its response.
 //  3. The pipeline omits an empty append that would only repeat a recent confirmation.
 //
-// Without a confirmation, the appends resume. So they still reach a follower that has restarted or runs a released version,
+// Without a confirmation, the appends resume. So they still reach a follower that has restarted,
 // and they still keep the lease where heartbeats are lost, slow, or rare because of raft_multiplier.
 
 // maxUnused is how long a pipeline's connection stays unused. An append then finds out whether it still works, before a write

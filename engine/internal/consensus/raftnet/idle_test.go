@@ -163,8 +163,8 @@ func TestIdleLeaderSendsOnlyHeartbeats(t *testing.T) {
 	})
 }
 
-// A released version never confirms, and measures its lag by appends alone.
-func TestReleasedFollowerKeepsItsAppends(t *testing.T) {
+// Only a confirmation lets the leader omit appends.
+func TestFollowerThatDoesNotConfirmKeepsItsAppends(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		p := newPair(t, time.Second)
 		p.follower.Load().NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {

@@ -73,9 +73,9 @@ func (f *pipelined) Request() *raft.AppendEntriesRequest   { return f.req }
 func (f *pipelined) Response() *raft.AppendEntriesResponse { return &f.resp }
 
 // AppendEntriesPipeline implements raft.Transport. Raft calls it after a successful append, whose connection the pipeline
-// takes over. A server that supports only raft's protocol has no such connection.
+// takes over. An append through raft's protocol leaves none, and raft then tries again after the next.
 func (t *Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddress) (raft.AppendPipeline, error) {
-	conn, _ := t.appends.take(peernet.Peer{ID: string(id), Addr: string(addr)})
+	conn := t.appends.take(peernet.Peer{ID: string(id), Addr: string(addr)})
 	if conn == nil {
 		return nil, raft.ErrPipelineReplicationNotSupported
 	}

@@ -17,8 +17,8 @@ import (
 // An election then waits for the slower of two random timers. WatchLeader makes raft check as soon as the leader's lease
 // has expired. These rules keep that safe, and keep a healthy leader in place:
 //
-//  1. A leader states its lease in every heartbeat (statement.go). A follower of one that does not keeps raft's timing: the
-//     read lease of released versions grows with their raft_multiplier, which the follower does not know.
+//  1. A leader states its lease in every heartbeat (statement.go). Until the first one arrives, the follower keeps raft's
+//     timing, because the lease grows with the leader's raft_multiplier, which the follower does not know.
 //  2. The follower waits for the longer of the leader's lease and its own, plus a margin for clocks. By then a leader that
 //     has lost its majority has stepped down anyway, so no leader is deposed that raft would have kept.
 //  3. Whatever raft's timeouts are, the follower neither votes nor campaigns while the leader's read lease may depend on it.

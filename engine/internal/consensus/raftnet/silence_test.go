@@ -56,7 +56,7 @@ func newWatched(t *testing.T, heartbeatTimeout time.Duration) *watched {
 	return w
 }
 
-// follow sends heartbeats for a while. A lease of 0 is not stated, as by the released versions.
+// follow sends heartbeats for a while. A lease of 0 is not stated.
 func (w *watched) follow(term uint64, lease time.Duration) {
 	w.t.Helper()
 	req := &raft.AppendEntriesRequest{RPCHeader: raftnettest.Header("a"), Term: term}
@@ -89,7 +89,7 @@ func TestCampaignAfterSilence(t *testing.T) {
 		"equal multipliers":                           {time.Second, 500 * ms, 600 * ms, 600 * ms},
 		"the follower has the higher multiplier":      {3 * time.Second, 500 * ms, 1800 * ms, 1800 * ms},
 		"the leader has the higher multiplier":        {time.Second, time.Second, time.Second, 3 * time.Second},
-		"a released leader":                           {time.Second, 0, time.Second, 3 * time.Second},
+		"a leader that states no lease":               {time.Second, 0, time.Second, 3 * time.Second},
 		"raft's timeout is shorter than a read lease": {100 * ms, 500 * ms, 600 * ms, 800 * ms},
 	} {
 		t.Run(name, func(t *testing.T) {

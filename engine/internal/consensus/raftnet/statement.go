@@ -12,9 +12,9 @@ import (
 )
 
 // statementPrefix starts the Leader field of a heartbeat that has a statement. The lease follows in nanoseconds, as a varint,
-// and then the commit index, as an unsigned varint. Released versions neither send nor read the second number.
+// and then the commit index, as an unsigned varint.
 //
-// The field is deprecated: every version ignores it if the header has an address, which it always has.
+// The field is deprecated: raft ignores it if the header has an address, which it always has.
 const statementPrefix = "\x00lease"
 
 // A statement is what a leader adds to raft's heartbeat. A field is 0 if the leader has not stated it.

@@ -21,8 +21,8 @@ import (
 // INVARIANT: raft's main loop continues past a new term, or past a vote, only when it is durable. So no granted vote, no
 // acknowledgement and no act of a leader depends on anything that a power failure could undo.
 //
-// A vote is therefore stored before raft casts it, and raft may then refuse the candidate. After a restart, earlier releases
-// grant that candidate's repeated request without comparing logs. So a vote is stored in advance only for a candidate whose log is
+// A vote is therefore stored before raft casts it, and raft may then refuse the candidate. After a restart, raft on its own
+// grants that candidate's repeated request without comparing logs. So a vote is stored in advance only for a candidate whose log is
 // at least as complete as this server's. The log grows afterwards only if the term already has a leader.
 
 // A VoteLog is a stable store that can write several values together. Every write is durable when it returns.

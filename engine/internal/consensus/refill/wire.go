@@ -24,7 +24,7 @@ import (
 //	snapshot    one per part of the state
 //	keep_alive  none
 //
-// A response with an error ends the connection. Versions that do not know the kind reject it (peernet.ErrRejected).
+// A response with an error ends the connection.
 type request struct {
 	Inventory *uint64 `json:"inventory,omitempty"` // the first index of interest
 	Entries   *run    `json:"entries,omitempty"`

@@ -14,7 +14,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
 
 // An Operation is an operator's request about one server, which only the leader can execute.
@@ -53,8 +52,6 @@ func (r *Replica) Operate(ctx context.Context, o Operation, id string) error {
 	defer cancel()
 	var result operationResult
 	switch err := r.Ask(ctx, v.Peer(), http.MethodPost, o.Path+"?"+url.Values{"id": {id}}.Encode(), &result); {
-	case errors.Is(err, contract.ErrNoSession), errors.Is(err, peernet.ErrRejected):
-		return fmt.Errorf("%w: the leader, %s, runs an older version: send the request to that server", contract.ErrRefused, v.ID)
 	case err != nil:
 		return fmt.Errorf("%w: %s did not confirm the request as the leader: check holdfast operator raft list-peers before you retry", contract.ErrRefused, v.ID)
 	case result.Refused:

@@ -34,7 +34,7 @@ type Follower struct {
 	Absent bool
 	// Full is Budget.Full.
 	Full bool
-	// Report is nil for a version before 0.5.0. Sent is by how many bytes the log has grown since the report.
+	// Report is nil until the first probe. Sent is by how many bytes the log has grown since the report.
 	Report *Report
 	Sent   int64
 }

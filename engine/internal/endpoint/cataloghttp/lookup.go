@@ -13,7 +13,7 @@ import (
 )
 
 // A node that serves DNS from another node's catalog narrows its lists with ?dns-address and ?dns-domain, which the catalog
-// has an index for. It checks the results, because older servers ignore these parameters.
+// has an index for.
 
 // dnsLookup returns the parameters of such a request. ok is false for any other.
 func dnsLookup(r *http.Request) (address netip.Addr, domain string, ok bool) {

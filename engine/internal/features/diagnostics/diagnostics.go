@@ -125,7 +125,7 @@ func (s *Service) fetch(ctx context.Context, from peernet.Peer, ownAddress strin
 	}
 	response, err := s.cfg.Mux.Call(ctx, from, route, []byte(ownAddress))
 	if errors.Is(err, peernet.ErrRejected) {
-		return d, fmt.Errorf("it may be starting, or run an earlier version: %w", err)
+		return d, fmt.Errorf("it may be starting: %w", err)
 	}
 	if errors.Is(err, io.EOF) {
 		return d, fmt.Errorf("it may not know or reach the server %s: %w", s.cfg.Node, err)

@@ -13,7 +13,7 @@ import (
 )
 
 // A server pushes a keep-alive on the stream of its status. It sends those of many nodes in one wake-up, which costs a fraction of
-// answering their pings. A node pings only if a keep-alive is late, or if its server is of a release that sends none.
+// answering their pings. A node pings only if a keep-alive is late.
 //
 // A keep-alive says how many bytes the server has received on the connection. The node's own requests therefore test the other
 // direction, with packets of their real size. An application's blocking query sends nothing, but must fail in time if the node is

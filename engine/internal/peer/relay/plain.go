@@ -26,7 +26,7 @@ const (
 type purpose int
 
 const (
-	// forProbe applies only without streams. A blocking query would take the connection between two probes, so each would need
+	// forProbe applies only without streams. Another request would take the connection between two probes, so each would need
 	// a handshake, and a server that is busy with handshakes would count as down.
 	forProbe purpose = iota + 1
 	// forArchive always applies, because a stream carries only StreamWindow per round trip.
@@ -49,16 +49,11 @@ type plainTransport struct {
 	dial             func(ctx context.Context, address string) (net.Conn, error)
 	requests, probes *http.Transport
 	byClient         keyedsem.Queues[clientQueue]
-	byServer         keyedsem.Queues[serverQueue]
-}
-
-type serverQueue struct {
-	server   string
-	blocking bool
+	byServer         keyedsem.Queues[string]
 }
 
 type clientQueue struct {
-	serverQueue
+	server string
 	client admission.Client // the zero value for the node's own requests
 }
 
@@ -86,15 +81,15 @@ func (t *plainTransport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if purposeOf(ctx) == forProbe {
 		return t.probes.RoundTrip(req)
 	}
-	queue := clientQueue{serverQueue: serverQueue{req.URL.Host, admission.IsWatch(req)}}
+	queue := clientQueue{server: req.URL.Host}
 	if account := admission.ConnOf(ctx); account != nil {
 		queue.client = account.Client().Group() // more hosts must not give a token more turns
 	}
 	return t.requests.RoundTrip(req.WithContext(context.WithValue(ctx, waiterKey{}, waiter{req, queue})))
 }
 
-// dialInTurn lets blocking queries take turns, whose bursts would fill a server's queue of handshakes until all of them time
-// out. Other requests have a queue of their own, and probes have none. A client's backlog waits outside the shared queue.
+// dialInTurn lets requests take turns, whose bursts would fill a server's queue of handshakes until all of them time out.
+// Probes take none. A client's backlog waits outside the shared queue.
 func (t *plainTransport) dialInTurn(ctx context.Context, _, server string) (net.Conn, error) {
 	w, ok := ctx.Value(waiterKey{}).(waiter)
 	if !ok {
@@ -106,7 +101,7 @@ func (t *plainTransport) dialInTurn(ctx context.Context, _, server string) (net.
 		return nil, err
 	}
 	defer leaveOwn()
-	leaveShared, err := t.byServer.Take(w.req.Context(), w.queue.serverQueue, maxHandshakes)
+	leaveShared, err := t.byServer.Take(w.req.Context(), w.queue.server, maxHandshakes)
 	if err != nil {
 		return nil, err
 	}

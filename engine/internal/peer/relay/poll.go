@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// This file is the fallback for servers that do not push their status: those of releases before 0.5.0, and those of other
+// This file is the fallback for servers that do not push their status: those that have no room for streams, and those of other
 // datacenters, which are reached through their public API.
 
 const (
@@ -26,7 +26,7 @@ const (
 	pollInterval = 900 * time.Millisecond
 	// detailInterval is how often a client node also reads the raft configuration, and tests the path with large packets.
 	detailInterval = 5 * time.Second
-	// pollTime is how long a server is polled before it is asked to push again. It may have been upgraded.
+	// pollTime is how long a server is polled before it is asked to push again.
 	pollTime = time.Minute
 )
 
@@ -116,14 +116,12 @@ func (w *watcher) testPath(last *link) error {
 	return fmt.Errorf("a large request failed, although a small one succeeded: %w", err)
 }
 
-// check probes a server. Older versions have no readiness endpoint, and count as ready while they have a leader.
-// The error is why a server is down.
+// check probes a server. The error is why a server is down.
 func (r *Relay) check(ctx context.Context, server string) (health, error) {
-	var refused *jsonclient.StatusError
 	switch err := r.get(ctx, server, readyPath, nil); {
 	case err == nil:
 		return ready, nil
-	case !errors.As(err, &refused):
+	case !errors.As(err, new(*jsonclient.StatusError)):
 		return down, err
 	}
 	var leader string
@@ -132,8 +130,6 @@ func (r *Relay) check(ctx context.Context, server string) (health, error) {
 		return down, err
 	case leader == "":
 		return leaderless, nil
-	case refused.Status == http.StatusNotFound:
-		return ready, nil
 	}
 	return notReady, nil
 }

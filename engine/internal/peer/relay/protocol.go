@@ -11,7 +11,7 @@ import (
 	"github.com/google/uuid"
 )
 
-// Headers between a relay and a server. Older versions neither send nor read them. Applications cannot send them: the relay removes
+// Headers between a relay and a server. Applications cannot send them: the relay removes
 // every request header that begins with Holdfast-.
 const (
 	// retryHeader marks a write of which an earlier attempt may have been applied.
@@ -36,7 +36,7 @@ const (
 	migrationHeader = "Holdfast-Migration-Pending"
 )
 
-// Errors that servers of all versions report with status 500, and that only their text identifies.
+// Errors that servers report with status 500, and that only their text identifies.
 const (
 	textNoLeader = "No cluster leader"
 	textUnknown  = "the outcome of the write is unknown"
@@ -108,7 +108,7 @@ func (c Caller) encode() string {
 	return "address=" + url.QueryEscape(c.Address) + "&certificate=" + url.QueryEscape(c.Certificate)
 }
 
-// CallerOf returns the application for which a client node relays a request, as that node reports it. Older versions do not.
+// CallerOf returns the application for which a client node relays a request, as that node reports it.
 func CallerOf(ctx context.Context) (c Caller, ok bool) {
 	fields, _ := url.ParseQuery(acceptedOf(ctx).request.Get(callerHeader)) // an invalid field is absent
 	return Caller{fields.Get("address"), fields.Get("certificate")}, fields.Has("address")

@@ -8,7 +8,7 @@
 // dialer paces the attempts to connect (dialer.go). A write is sent again only if it has a number, by which the cluster applies it once.
 // Each client node prefers the servers in its own order, and returns to a preferred one that has recovered (spread.go).
 // A client node's requests, views and statuses share one connection, with flow control for each (transport.go, upgrade.go).
-// Snapshots, and all requests to a server of an earlier release, use HTTP/1.1 (plain.go).
+// Snapshots, and short requests to a server that has no room for streams, use HTTP/1.1 (plain.go).
 //
 // A write has one of three outcomes: its result, an error that means nothing was written, or "the outcome of the write is unknown".
 // Once an attempt may have been applied, only the result stored in the log replaces the third (protocol.go).

@@ -168,9 +168,9 @@ func (q *request) unserved() time.Duration {
 }
 
 // final reports whether the response to a retried write is also the result of the earlier attempts. A rejection may not
-// be: the first attempt may have deleted the caller's token, for example. Current servers mark final responses with
-// resultHeader. Older servers do not, but they repeat the first result of a successful write, with two exceptions: they
-// generate a new token secret, and they check lock delays before they look for duplicates.
+// be: the first attempt may have deleted the caller's token, for example. A server marks a result from the log with
+// resultHeader. A success without it, as of a write that had nothing left to change, is final too, except for a new token, whose
+// secret may differ, and a lock that was not acquired.
 func (q *request) final(resp *http.Response, body []byte) bool {
 	if resp.Header.Get(resultHeader) != "" {
 		return true

@@ -226,7 +226,7 @@ func (a *attempt) judge(urgent bool) (wait time.Duration, _ error) {
 	r, req := a.relay, a.req
 	h := r.verdictOf(a.server).health
 	waiting := !a.streaming.Load()
-	// Without a leader, a server rejects other requests in time, but older versions never end a blocking query.
+	// Without a leader, a server rejects other requests in time, but a blocking query may keep waiting.
 	serving := h > leaderless || h == leaderless && (!req.blocking || req.stale || !waiting)
 	a.markServed()
 	a.served.Store(serving)

@@ -26,13 +26,13 @@ import (
 // are padded. That is rare unless somebody asks whether the node is ready.
 
 const (
-	// StatusPath is served only on the streams of client nodes. Releases before 0.5.0 respond with 404.
+	// StatusPath is served only on the streams of client nodes.
 	StatusPath = "/_link/status"
 	// AddressesPath lists the addresses of the servers, and those in the responding server's retry_join.
 	AddressesPath = "/_link/addresses"
 	// MovePath receives a belonging.Move from a client node, for the timeline.
 	MovePath = "/_link/move"
-	// The query of StatusPath asks for keep-alives, and for a stream of longStatusTime. Release 0.5.0 ignores both.
+	// The query of StatusPath asks for keep-alives, and for a stream of longStatusTime.
 	keepAliveParameter, longParameter = "keep-alive", "long"
 	// statusTime is how long a stream of statuses lasts. Together with promptWithin, slowAfter and the wait of Relay.choose, it
 	// stays below the 15 seconds after which a ready client node must be able to write.
@@ -140,7 +140,7 @@ func (w *watcher) follow() error {
 	}
 	start := time.Now()
 	conn, err := w.relay.Conns.open(w.ctx, w.link.server)
-	if errors.Is(err, errDeclined) || refusalIn(err) != nil {
+	if refusalIn(err) != nil {
 		return errNoStatus
 	}
 	f := follower{watcher: w, last: w.snapshot().verdict, prompt: time.Since(start) < promptWithin}

@@ -20,18 +20,14 @@ import (
 const (
 	// unusedAfter closes a link that no request has needed, and then its connection.
 	unusedAfter = 3 * time.Second
-	// offerInterval is how often a server that has declined streams is offered them again. It may have been upgraded.
-	offerInterval = 10 * time.Second
-	// retryInterval applies instead if that offer has failed, or if a server had no room.
+	// retryInterval is how often a server that had no room for streams is offered them again.
 	retryInterval = time.Second
-	// forgetAfter is how long a node remembers that a server which it does not use has declined streams.
-	forgetAfter = time.Hour
 )
 
 var errUnusable = errors.New("the server's new connection accepts no requests")
 
-// A Transport sends a client node's requests to each server as streams on one connection. If a server declines that, each
-// request has a connection to itself. It never sends a write twice, and is safe for concurrent use.
+// A Transport sends a client node's requests to each server as streams on one connection. If a server has no room for that,
+// each short request has a connection to itself. It never sends a write twice, and is safe for concurrent use.
 type Transport struct {
 	ctx     context.Context // the node's lifetime
 	plain   *plainTransport
@@ -47,11 +43,10 @@ type connectionKey struct{}
 
 // An offer is one attempt to connect to a server, which all requests share, and then its result.
 type offer struct {
-	declined bool          // the server declined an earlier attempt, so requests do not depend on this one
-	done     chan struct{} // closed when the remaining fields are set
-	at       time.Time
-	conn     *connection // nil if err is set
-	err      error
+	done chan struct{} // closed when the remaining fields are set
+	at   time.Time
+	conn *connection // nil if err is set
+	err  error
 }
 
 func (o *offer) isDone() bool {
@@ -63,22 +58,12 @@ func (o *offer) isDone() bool {
 	}
 }
 
-// lacksStreams reports whether the server has declined streams, and not accepted them since. A failure proves neither.
-func (o *offer) lacksStreams() bool {
-	if !o.isDone() {
-		return o.declined
-	}
-	return errors.Is(o.err, errDeclined) || (o.declined && o.err != nil)
-}
-
 // expired reports whether a request needs a new attempt.
 func (o *offer) expired() bool {
 	switch {
 	case !o.isDone():
 		return false
-	case errors.Is(o.err, errDeclined):
-		return time.Since(o.at) >= offerInterval
-	case o.lacksStreams(), refusalIn(o.err) != nil:
+	case refusalIn(o.err) != nil:
 		return time.Since(o.at) >= retryInterval
 	}
 	return o.err != nil || o.conn.Err() != nil
@@ -113,7 +98,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	conn, err := t.reserve(ctx, req.URL.Host)
 	// A server without room for one lasting connection has none for one per blocking query. It keeps some for short requests.
-	if errors.Is(err, errDeclined) || (refusalIn(err) != nil && !admission.IsWatch(req)) {
+	if refusalIn(err) != nil && !admission.IsWatch(req) {
 		telemetry.Process().Counter("relay.fallbacks").Add(1)
 		return t.plain.RoundTrip(req)
 	}
@@ -136,10 +121,6 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 func (t *Transport) reserve(ctx context.Context, server string) (*connection, error) {
 	for range 2 {
 		o := t.offerTo(server)
-		full := o.isDone() && refusalIn(o.err) != nil
-		if o.lacksStreams() && !full {
-			return nil, errDeclined
-		}
 		select {
 		case <-o.done:
 		case <-ctx.Done():
@@ -164,10 +145,8 @@ func (t *Transport) offerTo(server string) *offer {
 	if last != nil && !last.expired() {
 		return last
 	}
-	maps.DeleteFunc(t.mu.offers, func(_ string, o *offer) bool {
-		return o.expired() && (!o.lacksStreams() || time.Since(o.at) >= forgetAfter)
-	})
-	o := &offer{declined: last != nil && last.lacksStreams(), done: make(chan struct{})}
+	maps.DeleteFunc(t.mu.offers, func(_ string, o *offer) bool { return o.expired() })
+	o := &offer{done: make(chan struct{})}
 	t.mu.offers[server] = o
 	go func() { // it outlasts the request, so that a slow handshake is not repeated
 		defer close(o.done)

@@ -28,7 +28,7 @@ import (
 type transportRig struct {
 	t         *testing.T
 	relay     *Relay
-	offers    atomic.Int32 // the status of the response to an offer; with 0 there is none
+	offers    atomic.Int32 // the status of the response to an offer
 	handshake atomic.Int64 // a time.Duration
 	dials     atomic.Int32
 	status    atomic.Pointer[http.HandlerFunc] // serves StatusPath, unless it is nil
@@ -85,7 +85,7 @@ func withTransport(t *testing.T, offers int32, test func(*testing.T, *transportR
 func (rig *transportRig) handler(upgraded *peernet.Listener) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		switch status := int(rig.offers.Load()); {
-		case r.URL.Path == "/wait", WantsStreams(r) && status == 0:
+		case r.URL.Path == "/wait":
 			<-r.Context().Done()
 		case r.URL.Path == StatusPath && rig.status.Load() != nil:
 			rig.status.Load().ServeHTTP(w, r)
@@ -118,19 +118,19 @@ func (rig *transportRig) expect(target string, status int, body string, within t
 	}
 }
 
-// burst starts blocking queries of one client, for which the server needs the time of ten handshakes.
-func (rig *transportRig) burst(handshake time.Duration) {
+// burst starts requests of one client, for which the server needs the time of ten handshakes.
+func (rig *transportRig) burst(target string, handshake time.Duration) {
 	rig.handshake.Store(int64(handshake))
 	for range 10 * maxHandshakes {
-		go rig.get("heavy", "/wait?index=1")
+		go rig.get("heavy", target)
 	}
 	synctest.Wait()
 }
 
 // The test fails if probes use the pool of other requests.
 func TestBurstLeavesProbesTheirConnection(t *testing.T) {
-	withTransport(t, http.StatusOK, func(t *testing.T, rig *transportRig) {
-		rig.burst(2 * probeTimeout)
+	withTransport(t, http.StatusTooManyRequests, func(t *testing.T, rig *transportRig) {
+		rig.burst("/wait", 2*probeTimeout)
 		for second := range 30 {
 			time.Sleep(time.Second)
 			err := rig.relay.get(t.Context(), "a:1", "/v1/status/peers", nil)
@@ -141,42 +141,21 @@ func TestBurstLeavesProbesTheirConnection(t *testing.T) {
 	})
 }
 
-// The test fails without the queues, and if all clients or all kinds of request wait in one.
-func TestBurstOfWatchesDelaysNoOtherRequest(t *testing.T) {
-	for target, within := range map[string]time.Duration{"/v1/kv/k": time.Second, "/v1/kv/k?index=1": 2 * time.Second} {
-		withTransport(t, http.StatusOK, func(t *testing.T, rig *transportRig) {
-			rig.dials.Store(0)
-			rig.burst(time.Second)
-			if dials := rig.dials.Load(); dials != maxHandshakes {
-				t.Errorf("%d handshakes are in progress", dials)
-			}
-			rig.expect(target, http.StatusOK, "HTTP/1.1", within)
-		})
-	}
-}
-
-// The test fails if a failed offer, or a link to another server, makes the node forget that a server has declined streams.
-func TestFailedOffersDelayNoRequest(t *testing.T) {
-	withTransport(t, http.StatusOK, func(t *testing.T, rig *transportRig) {
-		time.Sleep(2 * offerInterval)
-		_, _ = rig.relay.check(t.Context(), "b:1")
-		rig.offers.Store(0)
-		for range 30 {
-			rig.expect("/v1/kv/k", http.StatusOK, "HTTP/1.1", 0)
-			time.Sleep(time.Second)
+// The test fails without the queues, and if all clients wait in one.
+func TestBurstDelaysNoOtherClient(t *testing.T) {
+	withTransport(t, http.StatusTooManyRequests, func(t *testing.T, rig *transportRig) {
+		rig.dials.Store(0)
+		rig.burst("/wait", time.Second)
+		if dials := rig.dials.Load(); dials != maxHandshakes {
+			t.Errorf("%d handshakes are in progress", dials)
 		}
-		rig.offers.Store(http.StatusSwitchingProtocols)
-		time.Sleep(connectTimeout + retryInterval)
-		rig.get("light", "/v1/kv/k")
-		synctest.Wait()
-		rig.expect("/v1/kv/k", http.StatusOK, "HTTP/2.0", 0)
+		rig.expect("/v1/kv/k", http.StatusOK, "HTTP/1.1", 2*time.Second)
 	})
 }
 
-// The test fails if a refusal counts as errDeclined.
 func TestFullServerGetsNoConnectionPerWatch(t *testing.T) {
 	withTransport(t, http.StatusTooManyRequests, func(t *testing.T, rig *transportRig) {
-		rig.burst(0)
+		rig.burst("/wait?index=1", 0)
 		if dials := rig.dials.Load(); dials > 2 {
 			t.Errorf("%d connections were dialed", dials)
 		}
@@ -197,7 +176,7 @@ func TestSnapshotsUseNoStream(t *testing.T) {
 
 // The test fails if the path is always tested on the connection of the probes.
 func TestBlockedNewConnectionsWithoutStreams(t *testing.T) {
-	withTransport(t, http.StatusOK, func(t *testing.T, rig *transportRig) {
+	withTransport(t, http.StatusTooManyRequests, func(t *testing.T, rig *transportRig) {
 		rig.handshake.Store(int64(30 * time.Minute))
 		rig.relay.distrust("a:1") // as a failed request does
 		for range 10 {
@@ -208,15 +187,5 @@ func TestBlockedNewConnectionsWithoutStreams(t *testing.T) {
 		if got.health == ready || !strings.Contains(fmt.Sprint(got.pathErr), "new connections fail") {
 			t.Errorf("the server is %v: %v", got.health, got.pathErr)
 		}
-	})
-}
-
-func TestServerIsFullAfterItsUpgrade(t *testing.T) {
-	withTransport(t, http.StatusOK, func(_ *testing.T, rig *transportRig) {
-		rig.offers.Store(http.StatusTooManyRequests)
-		time.Sleep(offerInterval)
-		rig.get("light", "/v1/kv/k")
-		synctest.Wait()
-		rig.expect("/v1/kv/k?index=1", http.StatusTooManyRequests, "no streams", 0)
 	})
 }

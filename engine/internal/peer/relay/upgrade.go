@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"fmt"
 	"io"
 	"net"
 	"net/http"
@@ -15,7 +16,7 @@ import (
 )
 
 // A client node upgrades one connection to HTTP/2, and sends all requests as streams on it. The upgrade is a header of a
-// readiness probe, so a server of an earlier release responds as usual, and logs nothing.
+// readiness probe.
 
 const (
 	// streamsProtocol is the value of the Upgrade header. An incompatible change needs another one.
@@ -36,9 +37,6 @@ const (
 	// stuckAfter is how long the other end may accept no byte at all.
 	stuckAfter = time.Minute
 )
-
-// errDeclined means that a server has responded, but serves only one request at a time on each connection.
-var errDeclined = errors.New("the server declined to multiplex requests")
 
 // A refusal is the response of a server that has no room for a connection with streams.
 type refusal struct {
@@ -97,8 +95,7 @@ func headerBytes(r *http.Request) int {
 	return size
 }
 
-// upgrade returns a connection on which a server awaits HTTP/2. If the server responds otherwise, the error is errDeclined or
-// a *refusal.
+// upgrade returns a connection on which a server awaits HTTP/2. If the server has no room, the error is a *refusal.
 func upgrade(ctx context.Context, via *http.Transport, server string) (net.Conn, error) {
 	var conn net.Conn
 	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(got httptrace.GotConnInfo) { conn = got.Conn }})
@@ -122,7 +119,7 @@ func upgrade(ctx context.Context, via *http.Transport, server string) (net.Conn,
 	if resp.StatusCode == http.StatusTooManyRequests {
 		return nil, &refusal{resp.Header, body}
 	}
-	return nil, errDeclined
+	return nil, fmt.Errorf("the server responded to the offer of streams with status %d", resp.StatusCode)
 }
 
 // WantsStreams reports whether a request offers to upgrade its connection. A server without room responds with 429.

@@ -427,7 +427,7 @@ type answer struct {
 	stale bool   // the server may have no leader
 }
 
-// resolveToken asks a server about a token. Servers of earlier releases need a leader even if stale is set.
+// resolveToken asks a server about a token.
 func resolveToken(ctx context.Context, via http.RoundTripper, server, secret string, stale bool) (answer, error) {
 	url := "http://" + server + "/v1/acl/token/self?expanded"
 	if stale {
@@ -443,7 +443,7 @@ func resolveToken(ctx context.Context, via http.RoundTripper, server, secret str
 	}
 	index, _ := strconv.ParseUint(resp.Header.Get("X-Consul-Index"), 10, 64) // 0 without the header
 	switch resp.Status {
-	case http.StatusUnauthorized, http.StatusNotFound: // off, or a version without ACLs
+	case http.StatusUnauthorized:
 		return answer{mode: aclOff, stale: stale}, nil
 	case http.StatusForbidden:
 		return answer{index: index}, acl.ErrUnknown

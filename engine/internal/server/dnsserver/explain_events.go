@@ -42,7 +42,7 @@ func (e *explanation) events(ctx context.Context, kinds ...api.TimelineKind) []a
 	var t api.Timeline
 	c := remoteCatalog{Remote: Remote{Transport: e.in.Requests}, freshness: Freshness{Leader: true}, takesTurns: true}
 	if err := c.get(ctx, api.TimelinePath, query, &t); err != nil {
-		return nil // older servers lack these kinds, and the rest of the explanation holds without them
+		return nil // the rest of the explanation holds without them
 	}
 	slices.Reverse(t.Events)
 	return slices.DeleteFunc(t.Events, func(event api.TimelineEvent) bool { return event.Span != nil && !event.Span.Ongoing })

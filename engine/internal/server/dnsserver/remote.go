@@ -12,7 +12,6 @@ import (
 	"net/netip"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -71,15 +70,15 @@ func (c remoteCatalog) Node(ctx context.Context, name string) (api.Node, bool, e
 
 // NodesAt implements Catalog.
 func (c remoteCatalog) NodesAt(ctx context.Context, address netip.Addr) (all []api.Node, err error) {
-	err = c.get(ctx, "/v1/catalog/nodes", url.Values{"dns-address": {address.String()}}, &all) // older servers return all nodes
+	err = c.get(ctx, "/v1/catalog/nodes", url.Values{"dns-address": {address.String()}}, &all)
 	return all, err
 }
 
 // HasNodeBelow implements Catalog.
 func (c remoteCatalog) HasNodeBelow(ctx context.Context, domain string) (bool, error) {
 	var all []struct{ Node string }
-	err := c.get(ctx, "/v1/catalog/nodes", url.Values{"dns-domain": {domain}}, &all) // older servers return all nodes
-	return slices.ContainsFunc(all, func(n struct{ Node string }) bool { return strings.HasSuffix(strings.ToLower(n.Node), "."+domain) }), err
+	err := c.get(ctx, "/v1/catalog/nodes", url.Values{"dns-domain": {domain}}, &all)
+	return len(all) > 0, err
 }
 
 // Service implements Catalog.
@@ -94,8 +93,7 @@ func (c remoteCatalog) Service(ctx context.Context, name string) (*Service, erro
 // ServicesAt implements Catalog.
 func (c remoteCatalog) ServicesAt(ctx context.Context, address netip.Addr) ([]string, error) {
 	var tags map[string][]string
-	filter := "ServiceAddress == " + strconv.Quote(address.String()) // for older servers
-	err := c.get(ctx, "/v1/catalog/services", url.Values{"dns-address": {address.String()}, "filter": {filter}}, &tags)
+	err := c.get(ctx, "/v1/catalog/services", url.Values{"dns-address": {address.String()}}, &tags)
 	return slices.Collect(maps.Keys(tags)), err
 }
 

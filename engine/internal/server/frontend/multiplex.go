@@ -57,7 +57,7 @@ func (f *Frontend) withStreams(plain *http.Server, next http.Handler) http.Handl
 		}
 		account := admission.ConnOf(r.Context())
 		refusal := account.Multiplex()
-		if refusal != nil { // any other response would mean that each request needs a connection
+		if refusal != nil {
 			account.Refuse(w, refusal)
 			return
 		}

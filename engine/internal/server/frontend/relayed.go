@@ -33,14 +33,13 @@ const WriteHeader = "Holdfast-Write"
 // removes it.
 const OwnHeader = "Holdfast-Own"
 
-// LineageHeader has the lineage.ID of the default partition, as JSON, in every response to a client node. Older servers omit it.
+// LineageHeader has the lineage.ID of the default partition, as JSON, in every response to a client node.
 const LineageHeader = "Holdfast-Lineage"
 
-// EnforcementHeader has the acl.Enforcement in the response to a node's own request. Older servers omit it.
+// EnforcementHeader has the acl.Enforcement in the response to a node's own request.
 const EnforcementHeader = "Holdfast-Agent-Tokens"
 
-// OwnValue formats the value of OwnHeader, which names the client that has asked the node for a write. Older versions send
-// "1", and accept any value.
+// OwnValue formats the value of OwnHeader, which names the client that has asked the node for a write.
 func OwnValue(requester kv.Author) string {
 	if requester == (kv.Author{}) {
 		return "1"

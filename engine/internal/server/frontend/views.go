@@ -34,7 +34,6 @@ func (f *Frontend) serveViews(w http.ResponseWriter, r *http.Request, views *pub
 		return
 	}
 	node := peernet.Caller(r.Context())
-	version := viewproto.VersionOf(r)
 	go func() { // the handler returns, so that the HTTP server frees the buffers of the connection
 		defer f.conns.release(conn)
 		defer conn.Close()
@@ -44,7 +43,7 @@ func (f *Frontend) serveViews(w http.ResponseWriter, r *http.Request, views *pub
 			}
 		}()
 		if err == nil {
-			err = views.Serve(f.Draining(), conn, node, version)
+			err = views.Serve(f.Draining(), conn, node)
 		}
 		f.log.Debug("stopped updating the views of a client node", "node", node, "error", err)
 	}()

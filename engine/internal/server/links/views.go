@@ -31,7 +31,7 @@ func (h *handler) serveViews(w http.ResponseWriter, r *http.Request) {
 		}
 	}()
 	conn := stream{Reader: r.Body, ResponseController: http.NewResponseController(w), w: w, reset: admission.ConnOf(r.Context()).Disconnect}
-	err := h.cfg.Views.Serve(h.cfg.Draining, conn, node, viewproto.VersionOf(r))
+	err := h.cfg.Views.Serve(h.cfg.Draining, conn, node)
 	h.node.Logger.Debug("stopped updating the views of a client node", "node", node, "error", err)
 }
 

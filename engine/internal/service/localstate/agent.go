@@ -162,7 +162,7 @@ type check struct {
 	status, output string
 	until          time.Time   // when the TTL expires
 	critical       time.Time   // when the check became critical, or zero
-	changed        time.Time   // when the status last changed, or zero if an earlier release stored it
+	changed        time.Time   // when the status last changed, or zero in a file of a release before 0.3.0
 	good, bad      int         // consecutive results
 	waiting        time.Time   // when a run was due that the node's limits delay, or zero
 	deferred       *time.Timer // set while the catalog need not have the output yet
@@ -254,7 +254,7 @@ func (a *Agent) Checks() map[string]api.HealthCheck {
 	all := make(map[string]api.HealthCheck, len(a.mu.checks))
 	for id, c := range a.mu.checks {
 		h := a.healthLocked(c)
-		h.StatusChangedAt = c.changed // registrations omit it, because older servers refuse the field
+		h.StatusChangedAt = c.changed // registrations omit it, because the catalog keeps its own
 		all[id] = h
 	}
 	return all

@@ -62,7 +62,6 @@ func (f keyFixture) update(s *session) *viewproto.Update {
 
 func (f keyFixture) connect(kind viewproto.Kind, names ...string) *session {
 	s := newSession(f.Publisher, nil)
-	s.version = viewproto.Version2
 	for id, name := range names {
 		s.mu.pending = append(s.mu.pending, viewproto.Request{Op: viewproto.Subscribe, ID: uint64(id), Topic: viewproto.NewTopic(kind, name)})
 	}

@@ -124,7 +124,7 @@ func (p *Publisher) Admit(ctx context.Context) error {
 
 // Serve serves a client node's connection until it fails, the ledger evicts it, ctx is canceled, or Admit would fail. It closes
 // the connection, and returns why.
-func (p *Publisher) Serve(ctx context.Context, conn Conn, node string, version viewproto.Version) error {
+func (p *Publisher) Serve(ctx context.Context, conn Conn, node string) error {
 	ctx, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	holding, err := p.cfg.Ledger.Hold(budget.Node(node), budget.View, budget.Cost{Bytes: sessionBytes}, func() { cancel(errEvicted) })
@@ -135,7 +135,6 @@ func (p *Publisher) Serve(ctx context.Context, conn Conn, node string, version v
 	defer holding.Release()
 	s := newSession(p, conn)
 	s.node, s.holding = node, holding
-	s.version = version
 	p.join(s)
 	defer p.leave(s)
 	return s.run(ctx)

@@ -43,7 +43,6 @@ type session struct {
 	publisher *Publisher
 	conn      Conn
 	node      string
-	version   viewproto.Version
 	holding   *budget.Holding
 	// wake makes the writer look for something to send, and barrier makes the leader be read. Depth 1; never closed.
 	wake, barrier chan struct{}
@@ -222,12 +221,8 @@ func (s *session) write(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		next := acknowledgement{pong: u.Pong, confirmed: u.Confirmed}
-		changes := len(u.Changes)
-		if u.Keys != nil {
-			next.keysConfirmed = u.Keys.Confirmed
-			changes += len(u.Keys.Changes)
-		}
+		next := acknowledgement{pong: u.Pong, confirmed: u.Confirmed, keysConfirmed: u.Keys.Confirmed}
+		changes := len(u.Changes) + len(u.Keys.Changes)
 		if first || next != sent || changes+len(u.Grants)+len(u.Ended)+len(u.Closed) > 0 {
 			sent = next
 			viewproto.WriteUpdate(to, u)
@@ -253,9 +248,7 @@ func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
 	p := s.publisher
 	s.mu.Lock()
 	u, requests := &viewproto.Update{Pong: s.mu.pong, Confirmed: s.mu.confirmed}, s.mu.pending
-	if s.version >= viewproto.Version2 {
-		u.Keys = &viewproto.KeyUpdate{Confirmed: s.mu.keysConfirmed, Applied: p.keys.rounds.applied.Load()}
-	}
+	u.Keys = viewproto.KeyUpdate{Confirmed: s.mu.keysConfirmed, Applied: p.keys.rounds.applied.Load()}
 	_ = s.chargeLocked(-s.mu.pendingBytes)
 	s.mu.pending, s.mu.pendingBytes, s.mu.refused = nil, 0, false
 	s.mu.Unlock()
@@ -292,10 +285,8 @@ func (s *session) update(ctx context.Context) (*viewproto.Update, error) {
 		}
 	}
 	s.dirty = nil
-	if u.Keys != nil {
-		s.publishKeys(ctx, recheck, u)
-		u.Keys.Position = p.cfg.Replica.State().Keyspace().Index("")
-	}
+	s.publishKeys(ctx, recheck, u)
+	u.Keys.Position = p.cfg.Replica.State().Keyspace().Index("")
 	c := p.catalog()
 	u.Position = viewproto.Position{Catalog: c.Index(catalogQuery), Settings: c.Settings().Index}
 	return u, nil
@@ -381,7 +372,7 @@ func (s *session) apply(ctx context.Context, r *viewproto.Request, u *viewproto.
 func (s *session) subscribe(ctx context.Context, r *viewproto.Request) bool {
 	name := viewproto.NewTopic(r.Topic.Kind, r.Topic.Name) // each spelling would otherwise hold a copy of the instances
 	by := subscriber{alias: acl.AliasOf(r.Secret), have: r.Have}
-	if !s.serves(name.Kind) || !s.knows(ctx, by.alias) || !s.reserve(name) {
+	if !serves(name.Kind) || !s.knows(ctx, by.alias) || !s.reserve(name) {
 		return false
 	}
 	if name.Kind.HasKeys() {

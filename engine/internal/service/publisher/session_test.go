@@ -147,7 +147,7 @@ func TestStalledConnectionEnds(t *testing.T) {
 				defer near.Close()
 				p, served := newPublisher(), make(chan error, 1)
 				p.cfg.Ledger = budget.New(budget.Cost{}, nil)
-				go func() { served <- p.Serve(ctx, far, "n", viewproto.Version2) }()
+				go func() { served <- p.Serve(ctx, far, "n") }()
 				synctest.Wait()
 				go func() {
 					to := bufio.NewWriter(near)

@@ -33,9 +33,9 @@ func (sub *subscriber) assign(u *viewproto.Update, grant viewproto.Grant) {
 	sub.have = viewproto.Digest{}
 }
 
-// serves reports whether the connection's version has a kind of topic.
-func (s *session) serves(kind viewproto.Kind) bool {
-	return kind == viewproto.Service || kind == viewproto.Node || (kind.HasKeys() && s.version >= viewproto.Version2)
+// serves reports whether a kind of topic is known.
+func serves(kind viewproto.Kind) bool {
+	return kind == viewproto.Service || kind == viewproto.Node || kind.HasKeys()
 }
 
 var tooManyViews = &budget.Refusal{

@@ -173,7 +173,7 @@ func (c *Check) Validate() error {
 	if b, err := json.Marshal(c); err != nil || len(b) > maxCheckBytes {
 		return invalidCheck(fmt.Sprintf("its definition is larger than %d bytes", maxCheckBytes))
 	}
-	if c.Interval != 0 { // earlier releases run a stored check as it is
+	if c.Interval != 0 {
 		c.Interval = max(c.Interval, Duration(MinInterval))
 	}
 	if c.DeregisterCriticalServiceAfter != 0 {

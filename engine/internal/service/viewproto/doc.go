@@ -4,7 +4,7 @@
 // Package viewproto is the protocol by which a server (package publisher) keeps the views of a client node (package views)
 // up to date. It starts no goroutines and stores nothing.
 //
-// A client node opens a stream on its connection to a server (stream.go). If either is older than 0.5.0, it upgrades another
+// A client node opens a stream on its connection to a server (stream.go). If the server has no room for streams, it upgrades another
 // connection instead (upgrade.go). It then sends requests, and the server sends updates (message.go):
 //
 //   - A subscription asks for a topic with a token. The server grants it a stream, or ends it.

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -19,7 +18,7 @@ var (
 	someKeys = NoKeys.With([]KeyEdit{
 		writeOf(kv.Entry{Key: "k", Session: "s", Flags: 1, LockIndex: 2, CreateIndex: 3, ModifyIndex: 4, Value: []byte("v")}),
 	})
-	someKeyUpdate = Update{Keys: &KeyUpdate{Position: 1, Confirmed: 2, Applied: 3, Changes: []Change{{Stream: 4, Index: 5, Delta: []byte{0}}}}}
+	someKeyUpdate = Update{Keys: KeyUpdate{Position: 1, Confirmed: 2, Applied: 3, Changes: []Change{{Stream: 4, Index: 5, Delta: []byte{0}}}}}
 )
 
 func writeOf(e kv.Entry) KeyEdit { return KeyEdit{Key: e.Key, Value: NewKeyItem(e)} }
@@ -39,11 +38,6 @@ func TestKeyFormat(t *testing.T) {
 	}
 	if u, err := ReadUpdate(reader(update)); err != nil || !cmp.Equal(u, &someKeyUpdate) {
 		t.Errorf("%+v, %v", u, err)
-	}
-	for offered, want := range map[string]Version{"": Version1, "x": Version1, "2": Version2, "3": Version2} {
-		if got := VersionOf(&http.Request{Header: http.Header{versionHeader: {offered}}}); got != want {
-			t.Errorf("%q: got version %d, want %d", offered, got, want)
-		}
 	}
 }
 

@@ -43,7 +43,7 @@ const (
 	Names Kind = 5
 )
 
-// HasKeys reports whether the streams of a kind carry a KeyList. Version1 refuses these kinds.
+// HasKeys reports whether the streams of a kind carry a KeyList.
 func (k Kind) HasKeys() bool { return k == Key || k == Prefix || k == Names }
 
 // A Topic is a part of the catalog or of the keys.
@@ -76,7 +76,7 @@ const (
 	Unsubscribe
 	Ping
 	Barrier
-	// KeyBarrier is a barrier for keys, which KeyUpdate.Confirmed acknowledges. It needs Version2, like Refresh.
+	// KeyBarrier is a barrier for keys, which KeyUpdate.Confirmed acknowledges.
 	KeyBarrier
 	// Refresh makes the next update carry the current index of a subscription to keys. The eviction of a tombstone can raise
 	// that index without a change of the topic.
@@ -177,7 +177,7 @@ func (g Grant) Expired(now time.Time) bool {
 // with its length:
 //
 //	update  catalog │ settings │ pong │ confirmed │ 1 flags │ last contact in ms │ changes │ grants │ ended │ closed │ keys
-//	keys    position │ confirmed │ applied │ changes; only with flagKeys
+//	keys    position │ confirmed │ applied │ changes
 //	change  stream │ index │ 16 digest │ str delta
 //	grant   subscription │ stream │ 1 policy │ 1 hidden │ expires
 type Update struct {
@@ -194,8 +194,7 @@ type Update struct {
 	Grants  []Grant
 	// Ended are the subscriptions that the server refuses, and Closed the streams that no subscription has any more.
 	Ended, Closed []uint64
-	// Keys is set in every update of Version2, and in none of Version1.
-	Keys *KeyUpdate
+	Keys          KeyUpdate
 }
 
 // A KeyUpdate is the part of an update that concerns keys, whose indexes are independent of the catalog's.
@@ -214,19 +213,16 @@ type KeyUpdate struct {
 // The flags of an update.
 const (
 	flagKnownLeader = 1 << iota
-	flagKeys
+	flagKeys        // always set
 )
 
 // WriteUpdate buffers an update. The next Flush reports errors.
 func WriteUpdate(w *bufio.Writer, u *Update) {
 	e := encoder{w}
 	e.number(u.Position.Catalog, u.Position.Settings, u.Pong, u.Confirmed)
-	var flags byte
+	flags := byte(flagKeys)
 	if u.KnownLeader {
 		flags |= flagKnownLeader
-	}
-	if u.Keys != nil {
-		flags |= flagKeys
 	}
 	e.byte(flags)
 	e.number(uint64(max(u.LastContact.Milliseconds(), 0)))
@@ -242,10 +238,8 @@ func WriteUpdate(w *bufio.Writer, u *Update) {
 		e.number(uint64(len(ids)))
 		e.number(ids...)
 	}
-	if u.Keys != nil {
-		e.number(u.Keys.Position, u.Keys.Confirmed, u.Keys.Applied)
-		e.changes(u.Keys.Changes)
-	}
+	e.number(u.Keys.Position, u.Keys.Confirmed, u.Keys.Applied)
+	e.changes(u.Keys.Changes)
 }
 
 func (e encoder) changes(all []Change) {
@@ -274,8 +268,6 @@ func ReadUpdate(from *bufio.Reader) (*Update, error) {
 		return Grant{Subscription: d.number(), Stream: d.number(), Policy: Policy(d.upTo(byte(PolicyDeny))), Hidden: d.upTo(1) == 1, Expires: d.number()}
 	})
 	u.Ended, u.Closed = readList(&d, d.number), readList(&d, d.number)
-	if flags&flagKeys != 0 {
-		u.Keys = &KeyUpdate{Position: d.number(), Confirmed: d.number(), Applied: d.number(), Changes: readList(&d, d.change)}
-	}
+	u.Keys = KeyUpdate{Position: d.number(), Confirmed: d.number(), Applied: d.number(), Changes: readList(&d, d.change)}
 	return u, d.err
 }

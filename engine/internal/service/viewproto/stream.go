@@ -7,7 +7,6 @@ import (
 	"context"
 	"io"
 	"net/http"
-	"strconv"
 	"time"
 )
 
@@ -30,7 +29,7 @@ func Open(ctx context.Context, via http.RoundTripper, server string) (_ io.ReadW
 	if err != nil {
 		return nil, err
 	}
-	req.Header.Set(versionHeader, strconv.Itoa(int(Version2)))
+	req.Header.Set(versionHeader, version)
 	resp, err := via.RoundTrip(req)
 	if err != nil {
 		return nil, err

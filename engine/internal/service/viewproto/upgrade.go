@@ -11,7 +11,6 @@ import (
 	"io"
 	"net"
 	"net/http"
-	"strconv"
 	"time"
 )
 
@@ -26,25 +25,8 @@ const (
 	upgradeTimeout = 5 * time.Second
 )
 
-// A Version is the set of compatible extensions that a connection uses.
-type Version int
-
-// The versions.
-const (
-	// Version1 has services and nodes.
-	Version1 Version = 1
-	// Version2 adds keys.
-	Version2 Version = 2
-)
-
-// versionHeader has the newest version that a client node knows. Releases with Version1 neither send nor read it.
-const versionHeader = "Holdfast-Views"
-
-// VersionOf returns the newest version that this release and the sender of a request both know.
-func VersionOf(r *http.Request) Version {
-	offered, _ := strconv.Atoi(r.Header.Get(versionHeader)) // 0 if it is missing
-	return min(max(Version(offered), Version1), Version2)
-}
+// The previous release serves views of keys only to a client node that sends this header. Remove it after the next release.
+const versionHeader, version = "Holdfast-Views", "2"
 
 // ErrRefused means that a server responded, and that the client node must relay requests instead of holding views.
 var ErrRefused = errors.New("the server does not serve views")
@@ -57,7 +39,7 @@ func Dial(ctx context.Context, via http.RoundTripper, server string) (io.ReadWri
 	if err != nil {
 		return nil, err
 	}
-	req.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {protocol}, versionHeader: {strconv.Itoa(int(Version2))}}
+	req.Header = http.Header{"Connection": {"Upgrade"}, "Upgrade": {protocol}, versionHeader: {version}}
 	resp, err := via.RoundTrip(req)
 	if err != nil {
 		return nil, err
@@ -72,8 +54,7 @@ func Dial(ctx context.Context, via http.RoundTripper, server string) (io.ReadWri
 func failure(resp *http.Response) error {
 	defer resp.Body.Close()
 	text, _ := io.ReadAll(io.LimitReader(resp.Body, 200)) // it only explains the status
-	// Releases without views respond with 404.
-	if resp.StatusCode == http.StatusNotFound || resp.StatusCode == StatusRefused {
+	if resp.StatusCode == StatusRefused {
 		return fmt.Errorf("%w: status %d: %s", ErrRefused, resp.StatusCode, text)
 	}
 	return fmt.Errorf("status %d: %s", resp.StatusCode, text)

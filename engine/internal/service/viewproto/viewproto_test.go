@@ -104,7 +104,7 @@ func TestDeltaFollowsTheChange(t *testing.T) {
 		released.Write(item.digest[:])
 	}
 	if after.Digest != Digest(released.Sum(nil)) {
-		t.Error("the digest is not the one that earlier releases compute")
+		t.Error("the digest is not the one that the previous release computes")
 	}
 	if _, err := Apply(Empty, delta); !errors.Is(err, ErrMalformed) {
 		t.Errorf("a delta for another list: %v", err)
@@ -145,7 +145,7 @@ func TestWireFormat(t *testing.T) {
 		want string
 	}{
 		{encode(WriteRequest, &someRequest), "01ac020103776562017300000000000000000000000000000007"},
-		{encode(WriteUpdate, &someUpdate), "010203040105" + "010607080000000000000000000000000000000100" + "01090602010a" + "010b" + "010c"},
+		{encode(WriteUpdate, &someUpdate), "010203040305" + "010607080000000000000000000000000000000100" + "01090602010a" + "010b" + "010c" + "00000000"},
 	} {
 		if got := fmt.Sprintf("%x", tc.got); got != tc.want {
 			t.Errorf("got  %s\nwant %s", got, tc.want)

@@ -67,7 +67,6 @@ type server struct {
 	lags    bool
 	refusal error // of new connections
 	conns   []net.Conn
-	version viewproto.Version
 	// atLeader, if it is set, replaces the keys that a default read confirms.
 	atLeader *kv.Keyspace
 }
@@ -80,7 +79,7 @@ func inCluster(t *testing.T, test func(*testing.T, *cluster)) {
 		t.Cleanup(c.wg.Wait)
 		c.mu.current = "a"
 		for _, name := range []string{"a", "b"} {
-			s := &server{cluster: c, state: kv.New(), version: viewproto.Version2}
+			s := &server{cluster: c, state: kv.New()}
 			s.publisher = publisher.New(publisher.Config{Replica: s, Access: s, Closed: func() error { return nil }})
 			c.servers[name] = s
 		}
@@ -212,8 +211,7 @@ func (c *cluster) Dial(_ context.Context, name string) (io.ReadWriteCloser, erro
 	}
 	near, far := net.Pipe()
 	s.conns = append(s.conns, far)
-	version := s.version
-	c.wg.Go(func() { _ = s.publisher.Serve(c.ctx, far, "client", version) })
+	c.wg.Go(func() { _ = s.publisher.Serve(c.ctx, far, "client") })
 	return &clientConn{near, c}, nil
 }
 

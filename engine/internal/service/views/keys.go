@@ -22,7 +22,7 @@ type keyProgress struct {
 	confirmed, applied uint64 // as in viewproto.KeyUpdate
 	barrier            bool   // the link is to send a KeyBarrier now
 	confirming         int    // reads that wait for one
-	served             bool   // the link's server has viewproto.Version2
+	served             bool   // the link has received an update
 }
 
 // clockLocked returns the present time in the unit of pings. Later pings have greater numbers.
@@ -32,9 +32,6 @@ func (s *Store) clockLocked() uint64 {
 
 // acknowledgeKeysLocked records how recent the views of keys are after an update.
 func (l *link) acknowledgeKeysLocked(u *viewproto.Update) {
-	if u.Keys == nil {
-		return
-	}
 	k := &l.store.mu.keys
 	if len(u.Keys.Changes) > 0 {
 		k.floor = u.Keys.Position
@@ -49,7 +46,7 @@ func (l *link) acknowledgeKeysLocked(u *viewproto.Update) {
 // checkClockLocked rejects a confirmation of the future. It shows that this node's clock has stopped, as in a suspended
 // machine, and would later pass for that of requests that it precedes.
 func (s *Store) checkClockLocked(u *viewproto.Update) error {
-	if u.Keys != nil && u.Keys.Confirmed > s.clockLocked()+clockSlack {
+	if u.Keys.Confirmed > s.clockLocked()+clockSlack {
 		return errClock
 	}
 	return nil

@@ -179,18 +179,6 @@ func TestKeysMoveBackOnlyAfterARecovery(t *testing.T) {
 	})
 }
 
-func TestServerWithoutKeyViews(t *testing.T) {
-	withKeys(t, func(_ *testing.T, c *cluster, n client) {
-		c.locked(func() { c.servers["b"].version = viewproto.Version1 })
-		watch := n.watch(app(views.Stale), time.Minute)
-		c.use("b")
-		n.expectOutcome(watch, relayed+" after 0s")
-		time.Sleep(10 * time.Second)
-		n.expect(app(views.Leader), relayed)
-		n.expect(web("all", views.Leader), both)
-	})
-}
-
 // A value leaves the node's memory without a further read.
 func TestRevokedValuesAreReleased(t *testing.T) {
 	for name, revoke := range map[string]func(*cluster){

@@ -259,10 +259,10 @@ func (l *link) join(u *viewproto.Update) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	defer broadcast(&s.mu.progress)
-	s.mu.keys.served = u.Keys != nil
+	s.mu.keys.served = true
 	reached := u.Position.Reached(s.mu.floor)
 	confirmed := u.Confirmed
-	if u.Keys != nil && u.Keys.Position < s.mu.keys.floor { // a server without keys ends their views instead
+	if u.Keys.Position < s.mu.keys.floor {
 		reached = false
 		confirmed = min(confirmed, u.Keys.Confirmed)
 	}
@@ -296,10 +296,7 @@ func (l *link) join(u *viewproto.Update) {
 // apply applies an update as a whole, or not at all.
 func (l *link) apply(u *viewproto.Update) error {
 	s := l.store
-	changes := u.Changes
-	if u.Keys != nil {
-		changes = slices.Concat(u.Changes, u.Keys.Changes)
-	}
+	changes := slices.Concat(u.Changes, u.Keys.Changes)
 	contents := make(map[uint64]*Content, len(changes)) // by stream
 	for i := range changes {
 		content, err := l.decode(&changes[i], i >= len(u.Changes))

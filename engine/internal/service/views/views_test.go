@@ -382,8 +382,8 @@ func TestFallback(t *testing.T) {
 		refusal error
 		within  time.Duration
 	}{
-		"an older server":       {viewproto.ErrRefused, 0},
-		"a server at its limit": {errors.New("status 429"), 10 * time.Second},
+		"a cluster without views": {viewproto.ErrRefused, 0},
+		"a server at its limit":   {errors.New("status 429"), 10 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			inCluster(t, func(_ *testing.T, c *cluster) {

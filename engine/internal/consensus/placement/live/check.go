@@ -32,11 +32,9 @@ type check struct {
 
 // finish completes a check with a response, or with the error of the connection.
 func (c *check) finish(got *response, err error) {
-	switch {
-	case err == nil:
-		c.result = placement.Check{Report: &got.Report, Disk: got.Disk}
-	case !errors.Is(err, peernet.ErrRejected): // a rejection is not a failure: it is how a version without probes responds
-		c.err = err
+	c.err = err
+	if err == nil {
+		c.result = placement.Check{Report: got.Report, Disk: got.Disk}
 	}
 	close(c.done)
 }
@@ -46,7 +44,7 @@ func (p *Placer) Reported(id raft.ServerID) placement.Fitness {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	last := p.mu.reports[id]
-	return last.report.Grade()
+	return last.report.Fitness
 }
 
 // Space implements replica.Checker.
@@ -59,7 +57,7 @@ func (p *Placer) Space(id raft.ServerID) space.Follower {
 		return f
 	}
 	f.Absent = last.report.Store.Blocked
-	f.Full = last.report.DiskFull()
+	f.Full = last.report.Store.Full
 	f.Report = last.report.Space
 	f.Sent = p.r.LogBytes() - last.logged
 	return f
@@ -86,7 +84,7 @@ func (p *Placer) Check(ctx context.Context, s raft.Server, ifFit bool) (placemen
 }
 
 // testDisk writes to this server's log, and updates its report.
-func (p *Placer) testDisk(ifFit bool) *placement.DiskTest {
+func (p *Placer) testDisk(ifFit bool) placement.DiskTest {
 	fitness, _ := p.fitness()
 	test := placement.DiskTest{Skipped: ifFit && fitness != placement.Fit}
 	if !test.Skipped {
@@ -97,5 +95,5 @@ func (p *Placer) testDisk(ifFit bool) *placement.DiskTest {
 	}
 	test.Last = p.r.Raft().LastPosition()
 	p.refresh()
-	return &test
+	return test
 }

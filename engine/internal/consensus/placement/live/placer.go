@@ -262,7 +262,7 @@ func (p *Placer) transfer(ctx context.Context, term uint64, d placement.Decision
 		p.adopt(begun)
 		report, err := p.announce(ctx, peerOf(to), begun)
 		switch {
-		case d.Reason == placement.Manual: // the operator may choose any server, including one of an older version
+		case d.Reason == placement.Manual: // the operator may choose any server
 			return nil
 		case err == nil && report.Unfit != "":
 			return fmt.Errorf("%w: %s", contract.ErrRefused, report.Unfit)

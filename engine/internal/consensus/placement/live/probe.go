@@ -5,7 +5,6 @@ package live
 
 import (
 	"context"
-	"errors"
 	"net"
 	"time"
 
@@ -18,11 +17,9 @@ import (
 )
 
 // A connection of kind peernet.KindProbe carries pairs of a request and a response, as messages of package peernet. It has
-// no other traffic, so a probe never waits behind log entries. Older versions reject the kind.
+// no other traffic, so a probe never waits behind log entries.
 
 const (
-	// maxRedial limits the pause after a server has rejected the connection.
-	maxRedial = 16 * time.Second
 	// idleTimeout is how long an accepted connection waits for the next request.
 	idleTimeout = 30 * time.Second
 	// The kernel's smoothed round-trip time lags, because each packet moves it by only an eighth of a change. A probe that
@@ -41,9 +38,9 @@ type request struct {
 }
 
 type response struct {
-	Report  placement.Report    `json:"report"`
-	History placement.History   `json:"history,omitzero"`
-	Disk    *placement.DiskTest `json:"disk,omitempty"`
+	Report  placement.Report   `json:"report"`
+	History placement.History  `json:"history,omitzero"`
+	Disk    placement.DiskTest `json:"disk,omitzero"`
 }
 
 // startProbe probes a server until ctx is done or stop is called.
@@ -55,15 +52,11 @@ func (p *Placer) startProbe(ctx context.Context, to peernet.Peer) (stop context.
 	p.mu.Unlock()
 	p.r.Spawn(func() {
 		defer p.forget(to, checks)
-		for pause := interval; ; {
+		for {
 			err := p.probe(ctx, to, checks)
 			p.markLost(raft.ServerID(to.ID))
-			if !errors.Is(err, peernet.ErrRejected) {
-				pause = interval
-			}
 			select {
-			case <-time.After(pause):
-				pause = min(2*pause, maxRedial)
+			case <-time.After(interval):
 			case c := <-checks:
 				c.finish(nil, err)
 			case <-ctx.Done():
@@ -207,7 +200,7 @@ func (p *Placer) respond(req request) response {
 		p.adopt(*req.History)
 		p.refresh()
 	}
-	var disk *placement.DiskTest
+	var disk placement.DiskTest
 	if req.TestDisk {
 		disk = p.testDisk(req.IfFit)
 	}
