@@ -35,9 +35,6 @@ func restoreACL[T any](ctx context.Context, c *Client, path, id string, object T
 	body, _ := json.Marshal(object) // it cannot fail for these types
 	query := url.Values{"restore": {""}}
 	body, _, _, err = c.call(ctx, request{method: http.MethodPut, path: "/v1/acl/" + path + id, query: query, body: body, idempotent: true})
-	if refused, ok := errors.AsType[*Error](err); ok && refused.Status == http.StatusNotFound {
-		return out, fmt.Errorf("the server cannot restore a deleted object under its ID: upgrade it, or create another: %w", err)
-	}
 	if err != nil {
 		return out, err
 	}

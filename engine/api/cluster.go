@@ -11,7 +11,7 @@ import (
 )
 
 // ClusterStatus returns the JSON document of /_status/cluster: one server's verdict on the cluster, with the current
-// reports of all servers. It needs no token and no leader. Older servers omit the reports, or respond with status 404.
+// reports of all servers. It needs no token and no leader.
 func (c *Client) ClusterStatus(ctx context.Context) (json.RawMessage, error) {
 	var document json.RawMessage
 	err := c.getJSON(ctx, "/_status/cluster", url.Values{"reports": {""}}, &document)

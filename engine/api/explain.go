@@ -13,8 +13,8 @@ import (
 	"time"
 )
 
-// ErrNoExplanations means that a node is of a release that explains neither names nor locks.
-var ErrNoExplanations = errors.New("this release has no explanations: upgrade the node and the servers, or specify another node")
+// ErrNoExplanations means that a node, such as one of Consul, explains neither names nor locks.
+var ErrNoExplanations = errors.New("the node has no explanations: specify a node of Holdfast")
 
 // A DNSQuestion is what ExplainDNS explains. Exactly one of Name and Service is set.
 type DNSQuestion struct {

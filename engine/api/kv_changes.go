@@ -13,7 +13,7 @@ import (
 	"strings"
 )
 
-// Headers of a response to ?since. A server of 0.2.0 or earlier sends neither, and returns a plain list.
+// Headers of a response to ?since. Consul sends neither, and returns a plain list.
 const (
 	// ScopeHeader is the ?scope of the next request. Pages have it too.
 	ScopeHeader = "Holdfast-Scope"
@@ -34,7 +34,7 @@ const (
 	ResetScope ResetReason = "scope"
 	// ResetSize means that the changes are too large for the server to hold in memory.
 	ResetSize ResetReason = "size"
-	// ResetUnsupported means that the server cannot return changes. The client sets it.
+	// ResetUnsupported means that the server cannot return changes, as Consul cannot. The client sets it.
 	ResetUnsupported ResetReason = "unsupported"
 )
 

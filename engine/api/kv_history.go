@@ -10,7 +10,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -21,8 +20,8 @@ const (
 	kvRestorePath = "/v1/kv-restore/"
 )
 
-// ErrNoKVHistory means that the server is of a release without a history of keys.
-var ErrNoKVHistory = errors.New("the server keeps no history of keys: upgrade the cluster")
+// ErrNoKVHistory means that the server has no routes for a history of keys.
+var ErrNoKVHistory = errors.New("the server keeps no history of keys")
 
 // KVHistoryStatus is the extent of a partition's history of keys.
 type KVHistoryStatus struct {
@@ -97,7 +96,7 @@ type KVHistory struct {
 	CanUndo bool `json:",omitempty"`
 	// LatestDeletion is set on request, unless there is none or its keys exist again. It spans the deletions of a whole run.
 	LatestDeletion *KVUndo `json:",omitempty"`
-	// Runs are the latest that have selected changes, the latest first. They are nil unless requested, and from a server of 0.5.0.
+	// Runs are the latest that have selected changes, the latest first. They are nil unless requested.
 	// MoreRuns means that there are older ones.
 	Runs     []KVRun `json:",omitzero"`
 	MoreRuns bool    `json:",omitempty"`
@@ -163,8 +162,6 @@ func (c *Client) KVHistory(ctx context.Context, o KVHistoryQuery) (history KVHis
 		q.Set("stale", "")
 	}
 	err = c.callHistory(ctx, request{method: http.MethodGet, path: kvHistoryPath + o.Key, query: q}, &history)
-	foreign := func(r KVRevision) bool { return o.Accessor != "" && r.Accessor != o.Accessor }
-	history.Revisions = slices.DeleteFunc(history.Revisions, foreign) // 0.5.0 ignores the parameter
 	return history, err
 }
 
@@ -175,7 +172,7 @@ func (c *Client) PurgeKVHistory(ctx context.Context, keys KVKeys) error {
 
 // KVPurged is the outcome of a purge.
 type KVPurged struct {
-	// Changes is how many changes of the keys the history had just before the purge. It is -1 if the server cannot tell.
+	// Changes is how many changes of the keys the history had just before the purge.
 	Changes int
 	// Untouched is set if the request looks like a misspelling of other keys, which still have a history. If Changes
 	// is also 0, the request has had no effect.
@@ -186,12 +183,7 @@ type KVPurged struct {
 func (c *Client) PurgeKVHistoryWithOutcome(ctx context.Context, keys KVKeys) (purged KVPurged, err error) {
 	q := keys.query(Page{})
 	q.Set("outcome", "")
-	var body json.RawMessage
-	err = c.callHistory(ctx, request{method: http.MethodDelete, path: kvHistoryPath + keys.Key, query: q, idempotent: true}, &body)
-	if err != nil || string(body) == "true" {
-		return KVPurged{Changes: -1}, err
-	}
-	err = json.Unmarshal(body, &purged)
+	err = c.callHistory(ctx, request{method: http.MethodDelete, path: kvHistoryPath + keys.Key, query: q, idempotent: true}, &purged)
 	return purged, err
 }
 
@@ -227,9 +219,6 @@ type KVPast struct {
 // and requires the permissions of KVHistory.
 func (c *Client) GetAt(ctx context.Context, p KVRestorePoint) (past KVPast, err error) {
 	err = c.callHistory(ctx, request{method: http.MethodGet, path: kvHistoryPath + p.Key, query: p.query(Page{})}, &past)
-	if err == nil && past.At.IsZero() {
-		return past, errors.New("the server cannot read a key at a time: upgrade the cluster, or list the key's history")
-	}
 	return past, err
 }
 
@@ -263,7 +252,7 @@ type KVDiff struct {
 	LaterLosses []KVDifference `json:",omitempty"`
 	// Final means that the history has no room for what the restore replaces. A restore near that limit can turn out to be final too.
 	Final bool `json:",omitempty"`
-	// Omitted is set in the first page, except by servers of 0.4.0.
+	// Omitted is set in the first page.
 	Omitted *KVOmitted `json:",omitempty"`
 	// Run is set in the first page of an undo, if the history has the change. Its Selected is nil if the undo covers all of it.
 	Run *KVRun `json:",omitempty"`
@@ -291,9 +280,6 @@ func (d *KVDiff) Add(one KVDifference) {
 // further pages and for RestoreKeys, use the At and the Index of the first page. It requires the permissions of KVHistory.
 func (c *Client) DiffKeys(ctx context.Context, p KVRestorePoint, page Page) (diff KVDiff, err error) {
 	err = c.callHistory(ctx, request{method: http.MethodGet, path: kvRestorePath + p.Key, query: p.query(page)}, &diff)
-	if err == nil && len(p.ExceptKeys) > 0 && page.After == "" && diff.Omitted == nil {
-		return KVDiff{}, errors.New("the server cannot omit single keys: upgrade the cluster")
-	}
 	return diff, err
 }
 

@@ -13,7 +13,7 @@ import (
 	"strconv"
 )
 
-// Headers of a page of keys. A server of 0.2.0 or earlier sends neither, and returns the whole list.
+// Headers of a page of keys. Consul sends neither, and returns the whole list.
 const (
 	// MoreHeader is "true" if further keys follow the page, and otherwise "false".
 	MoreHeader = "Holdfast-More"
@@ -42,7 +42,7 @@ type PageMeta struct {
 	// Position is the state of the whole prefix. Client.Changes since the position of the first page brings a copy that was
 	// read in pages up to date.
 	Position Position
-	// Unpaged means that the server does not support pages. The result then has all keys after Page.After.
+	// Unpaged means that the server does not support pages, as Consul does not. The result then has all keys after Page.After.
 	Unpaged bool
 }
 

@@ -16,8 +16,8 @@ const (
 	kvEditPath = "/v1/kv-edit/"
 )
 
-// ErrNoKVUndo means that the node is of a release that can only restore keys to a time.
-var ErrNoKVUndo = errors.New("the node cannot undo a change: upgrade it, or use holdfast kv restore")
+// ErrNoKVUndo means that the node has no routes to undo or edit keys.
+var ErrNoKVUndo = errors.New("the node cannot undo a change")
 
 // A KVUndo selects a change, or the part of it that is within some keys. An empty Key selects all of it.
 type KVUndo struct {

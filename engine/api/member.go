@@ -153,7 +153,7 @@ func Differences(servers []RaftServer, members []Member) []Problem {
 		switch {
 		case m == nil:
 			what, why = "server "+s.ID+" is not in the member list", "the raft configuration lists it at "+s.Address+", but gossip has not discovered node "+s.Node
-			next = "Start its engine, or upgrade it if it runs an older version. If its machine is permanently lost, " + remove(s.ID)
+			next = "Start its engine. If its machine is permanently lost, " + remove(s.ID)
 		case m.Status == MemberFailed || m.Status == MemberLeft:
 			what, why = "server "+s.ID+" has "+m.StatusText(), "it is still in the raft configuration"
 			next = "Start its engine: it rejoins immediately. If its machine is permanently lost, " + remove(s.ID)

@@ -39,8 +39,7 @@ func (c *Client) RaftConfiguration(ctx context.Context, partition string) (RaftC
 }
 
 // RemoveServer removes a server from a partition, by the ID that RaftConfiguration reports. It fails with status 409 if
-// the remaining servers could not form a quorum. An unknown ID is not an error. Servers before 0.2.0 accept the request
-// only if they are the leader.
+// the remaining servers could not form a quorum. An unknown ID is not an error.
 func (c *Client) RemoveServer(ctx context.Context, partition, id string) error {
 	q := partitionQuery(partition)
 	q.Set("id", id)
@@ -52,7 +51,7 @@ func (c *Client) RemoveServer(ctx context.Context, partition, id string) error {
 }
 
 // TransferLeader transfers the leadership of a partition to the server with the given ID, or to the healthiest
-// server if id is empty. As with RemoveServer, older servers accept the request only if they are the leader.
+// server if id is empty.
 func (c *Client) TransferLeader(ctx context.Context, partition, id string) error {
 	q := partitionQuery(partition)
 	if id != "" {
@@ -140,8 +139,7 @@ func (c *Client) Reload(ctx context.Context) error {
 	return err
 }
 
-// ReloadAndReport is Reload, and also returns the changed keys that take effect only after a restart. Releases before 0.4.0
-// report none.
+// ReloadAndReport is Reload, and also returns the changed keys that take effect only after a restart.
 func (c *Client) ReloadAndReport(ctx context.Context) (needRestart []string, err error) {
 	_, header, _, err := c.call(ctx, request{method: http.MethodPut, path: "/v1/agent/reload", idempotent: true})
 	for _, escaped := range header.Values(RestartRequiredHeader) {

@@ -122,7 +122,7 @@ func (c *Client) FarCoordinates(ctx context.Context) ([]NodeCoordinate, error) {
 	var all []NodeCoordinate
 	for _, d := range datacenters {
 		for _, server := range d.Coordinates {
-			server.Node = strings.TrimSuffix(server.Node, "."+d.Datacenter) + "." + d.Datacenter // servers before 0.3.0 add it themselves
+			server.Node = strings.TrimSuffix(server.Node, "."+d.Datacenter) + "." + d.Datacenter // a server of the previous release adds it itself
 			all = append(all, server)
 		}
 	}

@@ -85,8 +85,8 @@ type SkippedBackup struct {
 	Error string `json:"error"`
 }
 
-// Setup returns the state of the setup, confirmed by a majority of each partition while it is pending. A version without
-// this endpoint reports the zero value.
+// Setup returns the state of the setup, confirmed by a majority of each partition while it is pending. Consul, which lacks
+// this endpoint, reports the zero value.
 func (c *Client) Setup(ctx context.Context) (Setup, error) {
 	var s Setup
 	err := c.getJSON(ctx, setupPath, nil, &s)

@@ -10,8 +10,6 @@ import (
 	"io"
 	"net/http"
 	"time"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // Snapshot starts to download a snapshot of o.Partition, or of all partitions if that is empty. The snapshot contains
@@ -64,9 +62,6 @@ func (c *Client) SaveSnapshot(ctx context.Context, w io.Writer, o Read) error {
 	}
 }
 
-// keepACLsLevel is the format level that introduced Restore.KeepACLs.
-const keepACLsLevel = formatlevel.V6
-
 // Restore holds the options of a restore.
 type Restore struct {
 	// Partition restricts the restore to one partition. If it is empty, the whole archive is restored.
@@ -88,8 +83,7 @@ func (c *Client) RestoreSnapshot(ctx context.Context, archive io.ReaderAt, size 
 	return c.sendSnapshot(ctx, http.MethodPut, archive, size, o)
 }
 
-// CheckRestore returns the error with which RestoreSnapshot would be refused now, and changes nothing. Servers before
-// 0.3.0 respond with status 405.
+// CheckRestore returns the error with which RestoreSnapshot would be refused now, and changes nothing.
 func (c *Client) CheckRestore(ctx context.Context, archive io.ReaderAt, size int64, o Restore) error {
 	return c.sendSnapshot(ctx, http.MethodPost, archive, size, o)
 }
@@ -106,13 +100,9 @@ func (c *Client) sendSnapshot(ctx context.Context, method string, archive io.Rea
 		q.Set("only-empty", "")
 	}
 	if o.KeepACLs {
-		// An older server would ignore the parameter and replace the ACLs.
-		l, err := c.Level(ctx, "")
-		if err != nil {
+		// Consul, which has no levels, would ignore the parameter and replace the ACLs.
+		if _, err := c.Level(ctx, ""); err != nil {
 			return fmt.Errorf("nothing was restored: checking that the servers can keep their ACLs: %w", err)
-		}
-		if max(l.Level, l.Known) < keepACLsLevel {
-			return fmt.Errorf("nothing was restored: keeping the ACLs needs level %d: upgrade all servers, then run `holdfast operator level -raise`", keepACLsLevel)
 		}
 		q.Set("keep-acls", "")
 	}

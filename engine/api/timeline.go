@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/http"
 	"net/url"
-	"slices"
 	"strconv"
 	"time"
 )
@@ -23,8 +22,8 @@ const (
 	MaxTimelineLimit     = 10_000
 )
 
-// ErrNoTimeline means that the server is of a release that keeps no timeline.
-var ErrNoTimeline = errors.New("the server keeps no timeline: upgrade it, or specify another server")
+// ErrNoTimeline means that the server keeps no timeline, as Consul does not.
+var ErrNoTimeline = errors.New("the server keeps no timeline: specify a server of Holdfast")
 
 // TimelineKind classifies a TimelineEvent. Later versions may add kinds.
 type TimelineKind string
@@ -166,7 +165,7 @@ const (
 	LockSessionDestroyed LockLoss = "session_destroyed" // by the event's Author
 	LockKeyDeleted       LockLoss = "key_deleted"
 	LockRestored         LockLoss = "restored"
-	// LockInvalidated comes from a leader of an earlier release, for an expired TTL or an unresponsive node.
+	// LockInvalidated comes from the log entries of a release before 0.4.0, for an expired TTL or an unresponsive node.
 	LockInvalidated LockLoss = "invalidated"
 )
 
@@ -225,14 +224,13 @@ type DroppedEvents struct {
 	Latest time.Time    `json:"latest"`
 }
 
-// Timeline returns what has happened in the cluster. It needs no leader. It returns ErrNoTimeline from an older server.
+// Timeline returns what has happened in the cluster. It needs no leader. It returns ErrNoTimeline from Consul.
 func (c *Client) Timeline(ctx context.Context, q TimelineQuery) (Timeline, error) {
 	var t Timeline
 	err := c.getJSON(ctx, TimelinePath, q.values(), &t)
 	if refusal, ok := errors.AsType[*Error](err); ok && refusal.Status == http.StatusNotFound {
 		return t, fmt.Errorf("%s: %w", refusal.Node, ErrNoTimeline)
 	}
-	t.Events = slices.DeleteFunc(t.Events, func(e TimelineEvent) bool { return !q.SelectsAuthor(e.Author) }) // 0.5.0 ignores it
 	return t, err
 }
 

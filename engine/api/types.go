@@ -127,13 +127,13 @@ type NodeStores struct {
 	// SetupPending means that the cluster accepts no clients until its restore and ACL setup are complete.
 	SetupPending bool `json:"setup_pending,omitempty"`
 	// Config is the configuration that this process runs with. It is only reported over plain HTTP, to a local caller
-	// or one with agent:read, and not by older versions.
+	// or one with agent:read.
 	Config *RunningConfig `json:"config,omitempty"`
 	// Unauthenticated is true if other machines can use the node's server port with neither a certificate nor the gossip key.
 	Unauthenticated bool `json:"unauthenticated_server_port,omitempty"`
 	// Views is nil unless a client node holds views, or a server updates those of client nodes.
 	Views *Views `json:"views,omitempty"`
-	// Replicas is the raft group of the default partition. Only its leader reports it, and older versions do not.
+	// Replicas is the raft group of the default partition. Only its leader reports it.
 	Replicas []Replica `json:"replicas,omitempty"`
 	// Authority is nil unless this server signs the certificates of client nodes with an authority of its own.
 	Authority *Authority `json:"authority,omitempty"`
@@ -188,7 +188,7 @@ type Backup struct {
 	// LostAt is when this node last found that its newest archive had disappeared from the destination.
 	LostAt time.Time `json:"lost_at,omitzero"`
 	// Seen has the last few backups that were the newest one for this node, the oldest first. It may be nil. The pointer keeps
-	// Backup comparable, as it was released.
+	// Backup comparable.
 	Seen *[]SeenBackup `json:"seen,omitempty"`
 }
 
@@ -238,9 +238,9 @@ type Store struct {
 	Failover          Failover    `json:"failover"`
 	// Verification is nil where the log is not verified.
 	Verification *Verification `json:"verification,omitempty"`
-	// Integrity is nil from older versions.
+	// Integrity reports the checks of the files, and their damage.
 	Integrity *Integrity `json:"integrity,omitempty"`
-	// Condition is zero from versions before 0.4.0.
+	// Condition is the verdict on the store.
 	Condition Condition `json:"condition,omitzero"`
 }
 
@@ -260,15 +260,15 @@ type Partition struct {
 	// LastContactMS is the time since the last contact with the leader, in milliseconds. It is 0 on the leader, and -1
 	// if there has been no contact.
 	LastContactMS int64 `json:"last_contact_ms"`
-	// Lineage identifies the bootstrap or recovery that the log descends from. It is empty for a cluster that a version
-	// without lineages bootstrapped, until its first recovery.
+	// Lineage identifies the bootstrap or recovery that the log descends from. It is empty for a cluster that a release
+	// before 0.2.0 bootstrapped, until its first recovery.
 	Lineage string `json:"lineage,omitempty"`
 	// Recoveries counts the recoveries since the bootstrap.
 	Recoveries int `json:"recoveries,omitempty"`
 	// Waiting describes what the server is waiting for to become a member of the group. It is empty for a member. In
 	// the state Waiting, the server has no log yet.
 	Waiting string `json:"waiting,omitempty"`
-	// NotReady is why the server is not ready in this partition. It is empty while it is ready, and from older versions.
+	// NotReady is why the server is not ready in this partition. It is empty while it is ready.
 	NotReady string `json:"not_ready,omitempty"`
 	// NoProgress is why this server, the leader, cannot commit writes. It is empty while it can, and on followers.
 	NoProgress string `json:"no_progress,omitempty"`
@@ -276,7 +276,7 @@ type Partition struct {
 	Error string `json:"error,omitempty"`
 	// StateHash is nil until the server has compared its data with the other servers.
 	StateHash *StateHash `json:"state_hash,omitempty"`
-	// Placement is nil until raft runs, and from older versions.
+	// Placement is nil until raft runs.
 	Placement *LeaderPlacement `json:"leader_placement,omitempty"`
 	// KVHistory is nil while the history of keys is disabled.
 	KVHistory *KVHistoryStatus `json:"kv_history,omitempty"`

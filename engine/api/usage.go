@@ -28,7 +28,7 @@ type NodeUsage struct {
 	Clients  []ClientUsage `json:"clients"`
 	Prefixes []PrefixUsage `json:"prefixes"`
 	// Hosts has up to three hosts for each token in Clients: those that hold the most, were refused the most, or sent the most
-	// requests. They are sorted like Clients. Older releases omit them.
+	// requests. They are sorted like Clients.
 	Hosts []HostUsage `json:"hosts,omitempty"`
 	// OtherPrefixes is the sum of the prefixes that are not listed, including those that the token may not read.
 	OtherPrefixes *PrefixUsage `json:"other_prefixes,omitempty"`

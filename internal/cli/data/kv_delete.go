@@ -104,7 +104,7 @@ func (o *kvDelete) deleteTree(ctx context.Context, prefix string) error {
 	})
 }
 
-// surveyFinality warns if the deletion of a prefix cannot be undone. Consul and older servers do not tell.
+// surveyFinality warns if the deletion of a prefix cannot be undone. Consul does not tell.
 func surveyFinality(ctx context.Context, c *api.Client, prefix, partition string) []string {
 	forecast, err := c.ForecastDeletion(ctx, prefix, partition)
 	if err != nil || !forecast.Final {

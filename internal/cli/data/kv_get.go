@@ -192,7 +192,7 @@ func (o *kvGet) getAt(ctx context.Context, key string) error {
 // printPage prints a page as JSON, or else with text.
 func printPage[T any](o *kvGet, items []T, m *api.PageMeta, text func([]T)) error {
 	if m.Unpaged {
-		fmt.Fprintln(o.Env.Stderr, "Note: the server does not support pages, so -limit has no effect: upgrade it to 0.3.0 or later.")
+		fmt.Fprintln(o.Env.Stderr, "Note: the server does not support pages, so -limit has no effect.")
 	}
 	if o.json {
 		return command.PrintJSON(o.Env.Stdout, struct {

@@ -98,8 +98,6 @@ func (o *kvHistory) listRuns(ctx context.Context) error {
 	switch {
 	case err != nil:
 		return err
-	case history.Runs == nil:
-		return command.Refuse("the server is of a release that does not list runs", "Upgrade it, or list the changes without -runs.")
 	case o.json:
 		return command.PrintJSON(o.Env.Stdout, history.Runs)
 	}
@@ -117,9 +115,9 @@ func (o *kvHistory) listRuns(ctx context.Context) error {
 func (o *kvHistory) read(ctx context.Context) (all api.KVHistory, err error) {
 	err = o.Call(ctx, func(_ context.Context, c *api.Client) error {
 		for q := o.query; ; q.After = all.Next {
-			q.Limit, q.LatestDeletion, q.Runs = api.MaxPageLimit, false, 0
+			q.Limit, q.Runs = api.MaxPageLimit, 0
 			if q.After == "" {
-				q.LatestDeletion, q.Runs = true, shownRuns
+				q.Runs = shownRuns
 			}
 			if o.limit > 0 {
 				q.Limit = o.limit - len(all.Revisions)
@@ -130,7 +128,7 @@ func (o *kvHistory) read(ctx context.Context) (all api.KVHistory, err error) {
 			}
 			page.Revisions = append(all.Revisions, page.Revisions...)
 			if q.After != "" {
-				page.LatestDeletion, page.Runs, page.MoreRuns = all.LatestDeletion, all.Runs, all.MoreRuns
+				page.Runs, page.MoreRuns = all.Runs, all.MoreRuns
 			}
 			all = page
 			if all.Next == "" || len(all.Revisions) == o.limit {
@@ -158,7 +156,7 @@ func (o *kvHistory) print(all []api.KVRevision) error {
 	}
 	t := command.NewTable(o.Env.Stdout)
 	row, token := t.Row, describeToken
-	if !o.wide && command.TerminalWidth(o.Env.Stdout) == 0 { // scripts rely on the columns of release 0.4.0
+	if !o.wide && command.TerminalWidth(o.Env.Stdout) == 0 { // scripts rely on these columns
 		row = func(cells ...string) { t.Row(cells[0], cells[2], cells[3], cells[5], cells[6]) }
 		token = func(r *api.KVRevision) string { return command.OrDash(r.Accessor) }
 	}
@@ -240,10 +238,6 @@ func (o *kvHistory) notes(h *api.KVHistory) []string {
 	switch {
 	case !h.CanUndo:
 		return append(notes, o.restoreHint(h)...)
-	case h.Runs == nil && o.query.Deletions && o.query.Accessor == "" && h.LatestDeletion != nil:
-		return append(notes, "To undo the latest deletion: "+undoCommand(*h.LatestDeletion))
-	case h.Runs == nil:
-		return append(notes, "This server does not list runs. Pass the first and the last CHANGE of a mistake to holdfast kv undo, as FIRST-LAST.")
 	case latest.Action == api.KVSet && latest.Before != nil && !latest.Before.Locked && len(h.Runs) > 0 && repeatsKey(&h.Runs[0]):
 		return append(notes, "To undo only the latest change of this key: "+undoCommand(api.KVUndo{Change: api.ChangeAt(latest.Index), KVKeys: o.query.KVKeys}))
 	}

@@ -68,13 +68,9 @@ func reportPurge(env *command.Env, keys api.KVKeys, purged api.KVPurged) error {
 		}
 		fmt.Fprintf(env.Stderr, "Warning: %s. %s\n", remains, advice)
 	}
-	switch {
-	case purged.Changes == 0:
+	if purged.Changes == 0 {
 		printable.Fprintf(env.Stdout, "The history had no change of %s to purge\n", describeSelection(keys))
-	case purged.Changes < 0:
-		fmt.Fprintln(env.Stderr, "Warning: the server cannot tell whether the name matched any change. Check with holdfast kv history.")
-		printable.Fprintf(env.Stdout, "Success! Purged the history of %s\n", describeSelection(keys))
-	default:
+	} else {
 		printable.Fprintf(env.Stdout, "Success! Purged the history of %s (%s)\n", describeSelection(keys), command.Count(purged.Changes, "change"))
 	}
 	return nil

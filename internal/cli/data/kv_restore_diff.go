@@ -94,7 +94,7 @@ var skipReasons = map[api.KVSkipReason]string{
 	api.KVSkipExcepted:  "it is excepted",
 }
 
-// printSkips lists the keys that stay as they are. An older server reports none.
+// printSkips lists the keys that stay as they are. omitted may be nil.
 func printSkips(out io.Writer, omitted *api.KVOmitted) {
 	if omitted == nil {
 		return

@@ -61,7 +61,7 @@ func editedKeys(all []api.KVDifference, partition string) api.KVKeys {
 	return keys
 }
 
-// tooLargeToUndo returns api.KVDiff.Final for the differences from a backup. Consul and older servers do not tell.
+// tooLargeToUndo returns api.KVDiff.Final for the differences from a backup. Consul does not tell.
 func tooLargeToUndo(ctx context.Context, c *api.Client, all []api.KVDifference, partition string) bool {
 	planned := make([]kv.Difference, len(all))
 	for i, d := range all {

@@ -162,7 +162,7 @@ func explainReset(reason api.ResetReason) string {
 	case api.ResetSize:
 		return "the changes are too large"
 	case api.ResetUnsupported:
-		return "the server cannot return changes: upgrade it to 0.3.0 or later"
+		return "the server cannot return changes"
 	}
 	return fmt.Sprintf("the server reports %q", reason)
 }

@@ -17,8 +17,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
-// choiceTimeout is how long a command that needs no other input waits for the choice. Scripts for earlier releases lack
-// -secrets, and must complete even if they run on an unattended terminal.
+// choiceTimeout is how long a command that needs no other input waits for the choice. Scripts without
+// -secrets must complete even if they run on an unattended terminal.
 const choiceTimeout = time.Minute
 
 func isSecretStorage(s string) bool { return s == kv.SecretsHashed || s == kv.SecretsReadable }

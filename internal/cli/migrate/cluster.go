@@ -82,7 +82,7 @@ type Target interface {
 }
 
 // ErrNotHoldfast means that a cluster lacks the routes of a migration.
-var ErrNotHoldfast = errors.New("the cluster is not Holdfast, or a version without migrations")
+var ErrNotHoldfast = errors.New("the cluster is not Holdfast")
 
 // ConnectHoldfast returns the Holdfast cluster at the addresses of cfg, of which it uses Addresses, TLS and Header. The caller must
 // call done.

@@ -92,7 +92,7 @@ func (c *consul) enforcement(ctx context.Context, enabled bool, self *agentSelf)
 }
 
 // checkToken reports whether ACLs are enabled. If they are, it returns an error unless the token may read everything,
-// because Consul omits unreadable entries from lists, and older versions do so silently. Even global-management is not
+// because Consul omits unreadable entries from lists, and its older versions do so silently. Even global-management is not
 // enough if another policy of the token has a deny rule, which takes precedence.
 func (c *consul) checkToken(ctx context.Context) (enabled bool, err error) {
 	policies, err := c.ownPolicies(ctx)

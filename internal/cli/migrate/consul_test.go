@@ -128,9 +128,9 @@ func TestClientAgent(t *testing.T) {
 	}
 }
 
-// A release that does not know the anonymous token's secret refuses it whatever its default policy is.
+// A server that does not know the anonymous token's secret refuses it whatever its default policy is.
 func TestUnknownSecretIsNoEvidenceOfProtection(t *testing.T) {
-	for body, want := range map[string]error{"Permission denied": nil, "ACL not found": ErrWiderAccess} {
+	for body, want := range map[string]error{"Permission denied": nil, "ACL not found": api.ErrUnknownToken} {
 		cfg := fakeConsul(t, map[string]reply{"anonymous": {status: http.StatusForbidden, body: body}})
 		if err := CheckKeysProtected(t.Context(), cfg, ""); !errors.Is(err, want) {
 			t.Errorf("%s: %v, want %v", body, err, want)

@@ -259,7 +259,7 @@ func (c *consul) put(ctx context.Context, o *migrateproto.Object) error {
 	default:
 		body = methodForConsul(o.Method)
 	}
-	body = migrateproto.Compact(body) // older versions refuse newer fields, even if they are null
+	body = migrateproto.Compact(body) // older versions of Consul refuse newer fields, even if they are null
 	method, path := http.MethodPut, consulPaths[o.Kind].one
 	if exists {
 		return c.send(ctx, method, path+"/"+id, body, nil)

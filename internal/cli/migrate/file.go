@@ -78,23 +78,15 @@ func CheckKeysProtected(ctx context.Context, cfg api.Config, partition string) e
 	header := http.Header{}
 	maps.Copy(header, cfg.Header)
 	cfg.Header = header
-	read := func() error {
-		c, err := api.New(cfg)
-		if err != nil {
-			return err
-		}
-		defer c.Close()
-		_, err = c.GetValue(ctx, uuid.NewString(), api.Read{Partition: partition})
+	header.Set("X-Consul-Token", anonymousSecret)
+	c, err := api.New(cfg)
+	if err != nil {
 		return err
 	}
-	header.Set("X-Consul-Token", anonymousSecret)
-	err := read()
-	if errors.Is(err, api.ErrUnknownToken) { // releases before 0.2.0 do not accept that secret
-		header.Del("X-Consul-Token")
-		err = read()
-	}
+	defer c.Close()
+	_, err = c.GetValue(ctx, uuid.NewString(), api.Read{Partition: partition})
 	switch {
-	case errors.Is(err, api.ErrPermissionDenied):
+	case errors.Is(err, api.ErrPermissionDenied) && !errors.Is(err, api.ErrUnknownToken): // that says nothing about the policy
 		return nil
 	case errors.Is(err, api.ErrNotFound):
 		return refuseWider([]Widening{{

@@ -68,7 +68,7 @@ func TestImportOfCurrentACLs(t *testing.T) {
 		}
 	}
 
-	// Without a choice, the migration behaves as in earlier releases, and warns.
+	// Without a choice, the migration keeps only hashes, and warns.
 	report := must(load(Options{}))(t)
 	if i := slices.IndexFunc(report.Unsupported, func(i Item) bool { return i.Kind.IsACL() }); i >= 0 {
 		t.Errorf("not copied: %+v", report.Unsupported[i])

@@ -104,16 +104,14 @@ func (o *observation) whyNotLive(n nodeStatus, server surveyedServer) (reason, d
 	switch {
 	case n.NodeStores != nil:
 		return whyFailed(n)
-	case n.responds:
-		return "", ""
 	case n.err != nil:
 		return classifyQueryError(n.err, n.Address)
 	case server.Error == "":
 		return "not found", n.Error + "."
-	case server.reason() == reasonRefused:
+	case server.Reason == reasonRefused:
 		return reasonRefused, notListening(server.Address)
 	}
-	return server.reason(), fmt.Sprintf("%s cannot reach it at %s: %s. %s", o.observer, server.Address, server.Error, silenceCauses)
+	return server.Reason, fmt.Sprintf("%s cannot reach it at %s: %s. %s", o.observer, server.Address, server.Error, silenceCauses)
 }
 
 const (
@@ -200,7 +198,7 @@ type groupView struct {
 	replicas []api.Replica
 }
 
-// group returns the leader's view. Without a leader, or with one of an earlier release, it returns the configuration of the server
+// group returns the leader's view. Without a leader or its report, it returns the configuration of the server
 // that was asked, with the indexes that the servers report themselves.
 func (o *observation) group() groupView {
 	leader := o.verdict.Leaders["default"]

@@ -24,9 +24,8 @@ type nodeStatus struct {
 	Error string `json:"error,omitempty"`
 	*api.NodeStores
 
-	responds bool   // to the observer, although its report is missing
-	cluster  string // cluster ID of the node, or of the node that listed it
-	err      error  // the error behind Error, if this machine has asked the node
+	cluster string // cluster ID of the node, or of the node that listed it
+	err     error  // the error behind Error, if this machine has asked the node
 }
 
 // notReached returns an error with the cause for each node, unless one of them has responded.

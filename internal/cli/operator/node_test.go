@@ -106,26 +106,14 @@ c  yes          follower  a  yes  0   primary  2  12ms
 
 b is not live: nothing is listening at b:8300, so no engine is serving there. See its log for why it exited, and restart it, unless its process is still blocked on a stalled disk, which its agent's status reports. The leader, a, lists it as a voter, 40 entries behind.
 `},
-		{"servers of 0.5.0, which report no replicas and no reasons", "c", fakeNetwork{
-			"c": observing(node("c", "Follower", "a", logEndsAt(97)), nodes{node("a", "Leader", "a", logEndsAt(100))}, surveyedServer{Name: "b", Error: "EOF"}),
+		{"a leader that reports no replicas", "c", fakeNetwork{
+			"c": observing(node("c", "Follower", "a", logEndsAt(97)), nodes{node("a", "Leader", "a", logEndsAt(100))}, surveyedServer{Name: "b", Error: "EOF", Reason: "unreachable"}),
 		}, `
 a  yes              leader    a  yes  0  primary  2  -
 b  no: unreachable  -         -  yes  -  -        -  -
 c  yes              follower  a  yes  3  primary  2  12ms
 
 b is not live: c cannot reach it at b:8300: EOF. Its machine or the network is down, or the process is stopped or blocked in the kernel. Server c lists it as a voter.
-`},
-		{"servers of 0.5.0, whose errors give the reasons", "a", fakeNetwork{
-			"a": observing(node("a", "Leader", "a", logEndsAt(100)), nil,
-				surveyedServer{Name: "nv1", Error: "dial tcp: connect: connection refused"}, surveyedServer{Name: "nv2", Error: "no response within 2s"}),
-		}, `
-a    yes                        leader  a  yes  0  primary  2  -
-nv1  no: refused                -       -  no   -  -        -  -
-nv2  no: no response within 2s  -       -  no   -  -        -  -
-
-nv1 is not live: nothing is listening at nv1:8300, so no engine is serving there. See its log for why it exited, and restart it, unless its process is still blocked on a stalled disk, which its agent's status reports. Server a lists it as a non-voter.
-
-nv2 is not live: a cannot reach it at nv2:8300: no response within 2s. Its machine or the network is down, or the process is stopped or blocked in the kernel. Server a lists it as a non-voter.
 `},
 		{"through a client node", "web", fakeNetwork{
 			"web": {report: node("web", "", "", func(n *nodeStatus) { n.Stores = nil }).NodeStores, survey: observing(node("a", "Leader", "a", leading("a=100")), nil).survey},

@@ -221,8 +221,8 @@ func removalEffects(groups []raftGroup, node string) (effects []string) {
 }
 
 // alreadyRemoved handles a server that is not in the raft configuration. That is not an error if the node is a known
-// member and a partition other than the default one was specified. Earlier versions removed a server from one partition
-// at a time, so scripts written for them remove it from the default partition first and then from each of the others.
+// member and a partition other than the default one was specified. A removal from the default partition applies to all, and
+// a script may still repeat it for each of the others.
 func (s *serverCall) alreadyRemoved(ctx context.Context, address string) error {
 	return s.at(ctx, address, func(ctx context.Context, c *api.Client) error {
 		node := nodename.OfServer(*s.id)

@@ -112,7 +112,7 @@ func (r *recovery) recoverPartition(ctx context.Context, c *api.Client, node *ap
 		return err
 	}
 	servers := known.Recovery
-	if len(servers) == 0 { // the engine has just found a leader, or is of release 0.6.0
+	if len(servers) == 0 { // the engine has just found a leader, or is of the previous release
 		for _, s := range conf.Servers {
 			servers = append(servers, api.RecoveryServer{ID: s.ID, Address: s.Address, Voter: s.Voter, Responds: known.Servers[s.ID] > 0})
 		}

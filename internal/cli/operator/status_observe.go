@@ -4,7 +4,6 @@
 package operator
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,7 +11,6 @@ import (
 	"io"
 	"net"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -62,25 +60,12 @@ type survey struct {
 	cluster string // ID
 }
 
-// A surveyedServer has a Report unless it has an Error, or the observer is of an earlier release.
+// A surveyedServer has a Report unless it has an Error.
 type surveyedServer struct {
 	Name, Address, Error string
-	Reason               string // the kind of Error; empty from earlier releases
+	Reason               string // the kind of Error
 	Voter                bool
 	Report               *api.NodeStores
-}
-
-// reason returns the kind of Error. Servers of 0.5.0 and earlier send only its text.
-func (s surveyedServer) reason() string {
-	switch {
-	case s.Reason != "":
-		return s.Reason
-	case strings.Contains(s.Error, "connection refused"):
-		return reasonRefused
-	case strings.HasPrefix(s.Error, "no response within "):
-		return s.Error
-	}
-	return "unreachable"
 }
 
 // observeCluster returns the state of the cluster of the first address that responds. It takes the other servers' reports from
@@ -103,11 +88,10 @@ func observeCluster(ctx context.Context, addresses []string, cfg api.Config) (ob
 	}
 	o := s.observation(named)
 	o.first = *first
-	o.addMissingReports(ctx, cfg)
 	return o, nil
 }
 
-// observeUnsurveyed stands in for the survey that releases before 0.2.0 lack, with the raft configuration of the first node.
+// observeUnsurveyed stands in for a survey that no server has provided, with the raft configuration of the first node.
 func observeUnsurveyed(ctx context.Context, first *nodeStatus, named []nodeStatus, cfg api.Config) observation {
 	listing, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
@@ -264,20 +248,6 @@ func (s *survey) observation(named []nodeStatus) observation {
 
 func (s *survey) lists(name string) bool {
 	return slices.ContainsFunc(s.Servers, func(server surveyedServer) bool { return server.Name == name })
-}
-
-// addMissingReports asks the servers whose reports an observer of an earlier release has omitted. The verdict stays its own.
-func (o *observation) addMissingReports(ctx context.Context, cfg api.Config) {
-	missing, answers := o.askDirectly(ctx, cfg, lacksReport)
-	for i, own := range answers {
-		n := missing[i]
-		if own.Name == n.Name && own.cluster == n.cluster {
-			*n = own
-			continue
-		}
-		n.responds = true
-		n.Error = fmt.Sprintf("it responds to %s, which is too old to pass on its report: %s", o.observer, cmp.Or(own.Error, "another node has its address"))
-	}
 }
 
 // addConfigurations asks the servers for their configurations, which a survey omits. A node shows its own only over plain HTTP,

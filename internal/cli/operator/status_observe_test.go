@@ -20,7 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// fakeNode is the routes of a node that the status reads. Without a survey, it is of a release that lacks /_status/cluster.
+// fakeNode is the routes of a node that the status reads.
 type fakeNode struct {
 	report *api.NodeStores
 	survey *survey
@@ -87,13 +87,13 @@ func serverReport(name string) *api.NodeStores {
 }
 
 // surveyBy returns a survey of the servers a, b and c, of which those in missing do not respond.
-func surveyBy(observer string, status health.Status, missing string, withReports bool) *survey {
+func surveyBy(observer string, status health.Status, missing string) *survey {
 	s := &survey{Observer: observer, Health: health.Verdict{Status: status}, Leaders: map[string]string{"default": "b"}}
 	for _, name := range []string{"a", "b", "c"} {
 		server := surveyedServer{Name: name, Address: name + ":8300"}
 		if strings.Contains(missing, name) {
 			server.Error = "no response"
-		} else if withReports {
+		} else {
 			server.Report = serverReport(name)
 		}
 		s.Servers = append(s.Servers, server)
@@ -103,7 +103,7 @@ func surveyBy(observer string, status health.Status, missing string, withReports
 
 func TestObserveCluster(t *testing.T) {
 	server := func(name string, status health.Status, missing string) fakeNode {
-		return fakeNode{report: serverReport(name), survey: surveyBy(name, status, missing, true)}
+		return fakeNode{report: serverReport(name), survey: surveyBy(name, status, missing)}
 	}
 	client := &api.NodeStores{Node: "web", ClusterID: "c1", Problems: []api.Problem{{Kind: string(health.Services)}}}
 	raft := &api.RaftConfiguration{}
@@ -117,7 +117,7 @@ func TestObserveCluster(t *testing.T) {
 	}{
 		"only one server is reachable from here": {"a", fakeNetwork{"a": server("a", health.Healthy, "")},
 			"healthy by a: a=report b=report c=report, 0 notes"},
-		"through a client node with a problem": {"web", fakeNetwork{"web": {report: client, survey: surveyBy("c", health.Healthy, "", true)}},
+		"through a client node with a problem": {"web", fakeNetwork{"web": {report: client, survey: surveyBy("c", health.Healthy, "")}},
 			"degraded by c: a=report b=report c=report web=client, 0 notes"},
 		"the first address is down": {"a,b", fakeNetwork{"b": server("b", health.Degraded, "a")},
 			"degraded by b: a=unreachable b=report c=report, 0 notes"},
@@ -129,9 +129,7 @@ func TestObserveCluster(t *testing.T) {
 			"degraded by c: a=report b=report c=report, 0 notes"},
 		"a majority is down": {"a", fakeNetwork{"a": server("a", health.Unavailable, "bc")},
 			"unavailable by a: a=report b=unreachable c=unreachable, 0 notes"},
-		"a release without reports": {"a", fakeNetwork{"a": {report: serverReport("a"), survey: surveyBy("a", health.Healthy, "", false)}, "b": {report: serverReport("b")}},
-			"healthy by a: a=report b=report c=responds, 0 notes"},
-		"a release without the route": {"b", fakeNetwork{"b": {report: serverReport("b")}},
+		"no survey and no list of servers": {"b", fakeNetwork{"b": {report: serverReport("b")}},
 			"healthy by : b=report, 2 notes"},
 		"no survey, and only one server is reachable from here": {"b", fakeNetwork{"b": {report: serverReport("b"), raft: raft}},
 			"not_observed by : a=unreachable b=report c=unreachable, 1 notes"},
@@ -158,7 +156,7 @@ func TestAddConfigurations(t *testing.T) {
 	for host, name := range map[string]string{"a": "a", "b": "b", "c": "stranger"} {
 		report := serverReport(name)
 		report.Config = &api.RunningConfig{Files: []string{name + ".hcl"}}
-		network[host] = fakeNode{report: report, survey: surveyBy(name, health.Healthy, "", true)}
+		network[host] = fakeNode{report: report, survey: surveyBy(name, health.Healthy, "")}
 	}
 	cfg := api.Config{HTTPClient: &http.Client{Transport: network}}
 	o, err := observeCluster(t.Context(), []string{"a:8500"}, cfg)

@@ -104,8 +104,6 @@ func commonDirectory(paths []string) string {
 // storelessState returns the state of a node that reports no stores, and "" for any other node.
 func storelessState(n nodeStatus) string {
 	switch {
-	case n.responds:
-		return "responds"
 	case n.NodeStores == nil:
 		return "unreachable"
 	case len(n.Stores) == 0:

@@ -130,7 +130,7 @@ func refusesSnapshot(err error) bool {
 }
 
 // reportDryRun prints the effects, and returns the server's refusal of the snapshot. Any other error is a warning, because a dry run
-// requires no permission, no leader and no particular version of the server.
+// requires no permission and no leader.
 func (o *snapshotRestore) reportDryRun(effects []string, refusal error) error {
 	if refusal != nil && !refusesSnapshot(refusal) {
 		effects, refusal = append(effects, "Warning: no server could check the snapshot, so the restore may still be refused: "+refusal.Error()), nil

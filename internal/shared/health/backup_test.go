@@ -36,7 +36,7 @@ func TestServersThatListDifferentBackups(t *testing.T) {
 		"the other still has it":          {relisted, api.Backup{Last: last(0), ListedAt: at(78), LostAt: at(73)}, true},
 		"another destination":             {leader, api.Backup{Destination: "s3://next", ListedAt: at(80)}, false},
 		"a failure has its own finding":   {leader, api.Backup{Error: "denied", ListedAt: at(80)}, false},
-		"an earlier release":              {leader, api.Backup{}, false},
+		"no listing is reported":          {leader, api.Backup{}, false},
 	} {
 		nodes := []Node{
 			{Name: "a", Engine: Running, Report: &api.NodeStores{Backup: &tc.leader}},

@@ -192,7 +192,7 @@ func hangs(c api.Condition) bool { return time.Duration(c.WaitNS) >= api.Hanging
 func pausing(s *api.Store) bool { return time.Duration(s.Failover.HungNS) >= lateCall }
 
 // sideBridges reports whether a log that has failed over can store and apply entries. An idle log is not blocked yet if its side
-// disk hangs too, and engines before 0.4.0 never report Blocked, so the health of the side disk counts as well.
+// disk hangs too, so the health of the side disk counts as well.
 func sideBridges(s *api.Store) bool {
 	side := armedSide(s)
 	return !ConditionOf(s).Blocked && (side == nil || side.Healthy)

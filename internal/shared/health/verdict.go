@@ -8,8 +8,8 @@
 // autopilot shares those for replication. A server judges the engines for the console and the command line, and a plan
 // also sees host agents.
 //
-// The package is pure. It performs no I/O and reads no clock, and it links only the API's types. It relies on no
-// field that released engines omit: their problems have no kind, and are reported as [Other].
+// The package is pure. It performs no I/O and reads no clock, and it links only the API's types. A problem without a
+// kind is reported as [Other].
 package health
 
 import (

@@ -33,11 +33,9 @@ type Call struct {
 
 	list bool        // the reply may come in pages
 	rest *listCursor // the list whose next page is requested
-	tail int         // bytes that follow the query of a read; see frame.go
 
 	// Owned by the link, and guarded by its mutex until the reply.
 	id        uint64
-	noTail    bool // sent without the tail, which the peer does not support
 	abandoned bool // the caller has left, and the leader must close the list
 }
 
@@ -68,16 +66,14 @@ func (p *Calls) Read(q *kv.Query, consistency contract.Consistency, window time.
 		c.Kind = KindConsistentRead
 	}
 	if c.body = kv.AppendQuery(c.body, q); q.Kind.IsList() {
-		c.body, c.list, c.tail = append(c.body, tailPaged), true, 1
+		c.body, c.list = append(c.body, tailPaged), true
 	}
 	return c
 }
 
 // Confirm adds the forwarding server's ID and current term to a consistent read that is not a list.
 func (c *Call) Confirm(term uint64, id string) {
-	before := len(c.body)
 	c.body = append(binary.AppendUvarint(append(c.body, tailConfirmation), term), id...)
-	c.tail = len(c.body) - before
 }
 
 // Serve passes the call to a handler on this node.
@@ -96,15 +92,7 @@ func (c *Call) Release() {
 // memory that is no longer read.
 func (c *Call) Clone() *Call {
 	// The body is copied: the first attempt may still be parked at a link.
-	return &Call{pool: c.pool, Kind: c.Kind, body: bytes.Clone(c.body), list: c.list, tail: c.tail, Done: make(chan struct{}, 1), Deadline: c.Deadline}
-}
-
-// wire returns the body in the form that the peer supports.
-func (c *Call) wire() []byte {
-	if c.noTail {
-		return c.body[:len(c.body)-c.tail]
-	}
-	return c.body
+	return &Call{pool: c.pool, Kind: c.Kind, body: bytes.Clone(c.body), list: c.list, Done: make(chan struct{}, 1), Deadline: c.Deadline}
 }
 
 // deliver completes an attempt.

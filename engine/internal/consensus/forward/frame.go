@@ -18,7 +18,7 @@ import (
 //	        │ id uv │ kind 1 │ command, or uv length, body │   body: query and perhaps a tail, or
 //	        └───────┴────────┴─────────────────────────────┘         uv id of the request that opened a list
 //
-//	tail    1: the reply may come in pages; or 2, uv term, ID of the server that confirms the leader
+//	tail    1: a list, whose reply comes in pages; or 2, uv term, ID of the server that confirms the leader
 //
 //	reply   ┌───────┬───────────┬───────────┬──────┐
 //	        │ id uv │ outcome 1 │ length uv │ body │   body: result; or answer, and 1 if more pages
@@ -29,9 +29,6 @@ import (
 //
 // A probe is a read whose body is one zero byte (probe.go). In a route call, a method, a space and a path follow that byte
 // (route.go).
-//
-// Servers of the first release support neither tails nor pages. They reply Refused to a query with a tail, which is then
-// resent without it (Link.resendWithoutTail). They never send a tail, and receive each list in one reply (serverConn.list).
 const (
 	tailPaged        = 1 // also ends a reply that more pages follow
 	tailConfirmation = 2
@@ -93,7 +90,7 @@ func nextRequest(b []byte) (request, []byte, error) {
 
 // Tail is the optional data after a query.
 type Tail struct {
-	paged bool // the reply may come in pages
+	paged bool // the query is a list
 	Confirmation
 }
 

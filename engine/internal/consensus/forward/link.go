@@ -34,7 +34,6 @@ type Link struct {
 	mu struct {
 		sync.Mutex
 		out     *outbox          // nil while there is no connection
-		noTail  bool             // the peer on out does not support tails
 		calls   map[uint64]*Call // sent or about to be sent, without a reply
 		parked  []*Call          // sent once connected
 		nextID  uint64
@@ -81,8 +80,7 @@ func (l *Link) Send(c *Call) (uint64, error) {
 		return id, nil
 	}
 	l.mu.calls[id] = c
-	c.noTail = c.tail > 0 && l.mu.noTail
-	body := c.wire()
+	body := c.body
 	l.mu.Unlock()
 	err := out.put(true, func(b []byte) []byte { return appendRequest(b, id, c.Kind, body) })
 	switch {
@@ -176,9 +174,9 @@ func (l *Link) serve(ctx context.Context, conn net.Conn) {
 func (l *Link) connect(out *outbox) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.dialing, l.mu.noTail = false, false
+	l.mu.dialing = false
 	for _, c := range l.mu.parked {
-		l.mu.calls[c.id], c.noTail = c, false
+		l.mu.calls[c.id] = c
 		err := out.put(false, func(b []byte) []byte { return appendRequest(b, c.id, c.Kind, c.body) })
 		if errors.Is(err, contract.ErrBusy) { // after any other error, the reader replies to the call
 			delete(l.mu.calls, c.id)
@@ -256,10 +254,6 @@ func (l *Link) dispatch(from *outbox, id uint64, out Outcome, body []byte) error
 	if c == nil {
 		return nil // abandoned by its caller
 	}
-	if out == Refused && c.tail > 0 && !c.noTail {
-		l.resendWithoutTail(from, c)
-		return nil
-	}
 	r, err := decodeReply(c.Kind, out, body)
 	if err != nil {
 		c.deliver(&Reply{Outcome: Unknown})
@@ -275,20 +269,6 @@ func (l *Link) dispatch(from *outbox, id uint64, out Outcome, body []byte) error
 	}
 	c.deliver(&r)
 	return nil
-}
-
-// resendWithoutTail repeats a call that a peer of the first release has refused. Later calls on this connection omit the
-// tail too.
-func (l *Link) resendWithoutTail(at *outbox, c *Call) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	l.mu.noTail, c.noTail = true, true
-	l.mu.calls[c.id] = c
-	err := at.put(false, func(b []byte) []byte { return appendRequest(b, c.id, c.Kind, c.wire()) })
-	if errors.Is(err, contract.ErrBusy) { // any other error stops the reader, which is this goroutine
-		delete(l.mu.calls, c.id)
-		c.deliver(&Reply{Outcome: Busy})
-	}
 }
 
 // Backoff returns how long a call waits before it retries an unreachable leader, unless another one is elected.

@@ -230,80 +230,6 @@ func TestListOfSilentLeader(t *testing.T) {
 	})
 }
 
-// firstVersion emulates a server of the first release, which supports neither pages nor tails.
-func firstVersion(t *testing.T, p *testLeader, conn net.Conn) {
-	defer func() { _ = conn.Close() }()
-	r := bufio.NewReader(conn)
-	for {
-		b, err := peernet.ReadFrame(r, nil)
-		if err != nil {
-			return
-		}
-		for len(b) > 0 {
-			var req request
-			if req, b, err = nextRequest(b); err != nil || req.kind > KindConsistentRead {
-				t.Errorf("request kind %d would close the connection: %v", req.kind, err)
-				return
-			}
-			answer := Reply{Outcome: OK}
-			if q, rest, err := kv.DecodeQuery(req.body); err != nil || len(rest) != 0 {
-				answer = Reply{Outcome: Refused, Text: "the query does not parse"}
-			} else {
-				answer.Answer = p.machine.Read(q)
-			}
-			f := appendReply(peernet.BeginFrame(nil), req.id, req.kind, &answer)
-			peernet.SealFrame(f)
-			if _, err := conn.Write(f); err != nil {
-				return
-			}
-		}
-	}
-}
-
-// A leader without page support refuses the first paged request. The link then omits the tail.
-func TestListOfFirstVersion(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		leader := leading(t, 200, 1000)
-		n := follower(t, func(conn net.Conn) { firstVersion(t, leader, conn) })
-		for range 2 {
-			got, err := n.read(t.Context(), listA, contract.Default)
-			if err != nil || !same(leader.machine.Read(listA), got) {
-				t.Errorf("%v; %d entries", err, len(got.Entries))
-			}
-		}
-		l := n.link
-		if l.mu.nextID != 2 || !l.mu.noTail {
-			t.Errorf("%d requests for two lists", l.mu.nextID)
-		}
-	})
-}
-
-// A follower that does not request pages gets the whole list in the original encoding.
-func TestListForFirstVersion(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		leader := leading(t, 200, 1000)
-		ours, theirs := net.Pipe()
-		done := make(chan struct{})
-		go func() { _ = Serve(theirs, leader); close(done) }()
-		f := appendRequest(peernet.BeginFrame(nil), 7, KindRead, kv.AppendQuery(nil, &listA))
-		peernet.SealFrame(f)
-		if _, err := ours.Write(f); err != nil {
-			t.Fatal(err)
-		}
-		b, err := peernet.ReadFrame(bufio.NewReader(ours), nil)
-		if err != nil {
-			t.Fatal(err)
-		}
-		id, out, body, rest, err := nextReply(b)
-		want := leader.machine.Read(listA)
-		if err != nil || id != 7 || out != OK || len(rest) != 0 || !bytes.Equal(body, kv.AppendAnswer(nil, &want)) {
-			t.Errorf("id %d, outcome %d, %d bytes and %d that follow: %v", id, out, len(body), len(rest), err)
-		}
-		_ = ours.Close()
-		<-done
-	})
-}
-
 // A slow peer receives every reply, however many are queued, and a short reply waits for at most one queued long reply.
 func TestAnswersAreNotDropped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -339,22 +265,5 @@ func TestAnswersAreNotDropped(t *testing.T) {
 			t.Errorf("the short answer came after %d long ones", at)
 		}
 		_ = ours.Close()
-	})
-}
-
-// A leader that does not support confirmations refuses the first one. The link then omits the tail.
-func TestConfirmationToFirstVersion(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		leader := leading(t, 1, 10)
-		n := follower(t, func(conn net.Conn) { firstVersion(t, leader, conn) })
-		for range 2 {
-			got, err := n.read(t.Context(), kv.Query{Kind: kv.QueryGet, Key: "a/0000"}, contract.Consistent)
-			if err != nil || !got.Found {
-				t.Errorf("%+v, %v", got, err)
-			}
-		}
-		if l := n.link; l.mu.nextID != 2 || !l.mu.noTail {
-			t.Errorf("%d requests for two reads", l.mu.nextID)
-		}
 	})
 }

@@ -8,7 +8,6 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -18,9 +17,6 @@ const (
 	// maxOpenLists limits the open lists of one peer. Beyond the limit, the list whose reader has stalled for
 	// the longest is closed.
 	maxOpenLists = 2048
-	// maxWholeBytes limits a list for a peer that does not support pages. Such a peer closes the connection if a frame
-	// exceeds peernet.MaxFrameBytes.
-	maxWholeBytes = peernet.MaxFrameBytes - 1<<20
 )
 
 // openLists are the lists of one connection that have unsent pages.
@@ -94,25 +90,7 @@ func (s *serverConn) list(to Sink, body []byte) {
 		to.Send(&c.Reply)
 		return
 	}
-	if _, tail, _ := DecodeRead(body); tail.paged {
-		s.page(to, to.id, c.Reply.Scan, firstPageBytes)
-		return
-	}
-	s.sendWhole(to, c.Reply.Scan)
-}
-
-// sendWhole sends a list in one reply, to a peer that does not support pages.
-func (s *serverConn) sendWhole(to Sink, scan *kv.Scan) {
-	defer scan.Close()
-	a, more, err := s.next(scan, maxWholeBytes)
-	switch {
-	case err != nil:
-		to.Send(&Reply{Outcome: Refused, Text: err.Error()})
-	case more:
-		to.Send(&Reply{Outcome: Refused, Text: "the list is too long for this node's version: query the leader directly, or upgrade to the leader's version"})
-	default:
-		to.Send(&Reply{Outcome: OK, Answer: a})
-	}
+	s.page(to, to.id, c.Reply.Scan, firstPageBytes)
 }
 
 // nextPage replies with the next page of a list.
