@@ -187,12 +187,16 @@ func (c *Client) deleteACL(ctx context.Context, path, id string) error {
 
 // putACL writes an ACL object and returns the stored result. It does not retry, because that could create a token
 // twice.
-func putACL[T any](ctx context.Context, c *Client, path string, v any) (out T, err error) {
+func putACL[T any](ctx context.Context, c *Client, path string, v any) (T, error) {
+	return putACLWith[T](ctx, c, path, nil, v)
+}
+
+func putACLWith[T any](ctx context.Context, c *Client, path string, query url.Values, v any) (out T, err error) {
 	body, err := json.Marshal(v)
 	if err != nil {
 		return out, fmt.Errorf("api: %s: %w", path, err)
 	}
-	answer, _, _, err := c.call(ctx, request{method: http.MethodPut, path: path, body: body})
+	answer, _, _, err := c.call(ctx, request{method: http.MethodPut, path: path, query: query, body: body})
 	if err != nil {
 		return out, err
 	}

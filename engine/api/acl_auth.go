@@ -81,9 +81,9 @@ func (c *Client) ACLAuthMethod(ctx context.Context, name string) (ACLAuthMethod,
 	return oneACL[ACLAuthMethod](ctx, c, "auth-method/", name)
 }
 
-// CreateACLAuthMethod creates an auth method.
+// CreateACLAuthMethod creates an auth method. It returns ErrNameInUse if one has the name, whereas Consul updates that one.
 func (c *Client) CreateACLAuthMethod(ctx context.Context, m ACLAuthMethod) (ACLAuthMethod, error) {
-	return putACL[ACLAuthMethod](ctx, c, "/v1/acl/auth-method", m)
+	return putACLWith[ACLAuthMethod](ctx, c, "/v1/acl/auth-method", url.Values{"create-only": {""}}, m)
 }
 
 // UpdateACLAuthMethod replaces the auth method with m's name. Its type cannot change.

@@ -127,7 +127,7 @@ func transport(dial func(context.Context, string, string) (net.Conn, error), sec
 		MaxIdleConnsPerHost: idleConnsPerNode,
 		IdleConnTimeout:     idleConnTimeout,
 		TLSHandshakeTimeout: tlsHandshakeTimeout,
-		DisableCompression:  true,
+		DisableCompression:  true, // a server of the previous release also recognizes this client by that
 	}
 }
 

@@ -121,9 +121,11 @@ func (c *Client) Put(ctx context.Context, key string, value []byte, o Write) err
 
 // CAS sets a key if its ModifyIndex equals index, or if index is 0 and the key does not exist. It reports whether the
 // key was set. With the default transport and headers, the key then has a new ModifyIndex even if its value is unchanged.
+// Unlike Consul, Holdfast then assigns a new index even if the value is unchanged.
 func (c *Client) CAS(ctx context.Context, key string, value []byte, index uint64, o Write) (bool, error) {
 	q := o.query()
 	q.Set("cas", strconv.FormatUint(index, 10))
+	q.Set("new-index", "")
 	return c.write(ctx, http.MethodPut, key, value, q)
 }
 

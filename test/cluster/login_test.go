@@ -44,6 +44,7 @@ func TestLogin(t *testing.T) {
 		c.expectResponse(client, "PUT /v1/acl/auth-method"+root, method, http.StatusOK, `"MaxTokenTTL":"1h"`)
 		c.expectResponse(client, "PUT /v1/acl/auth-method"+root, strings.Replace(method, `"1h"`, `"2h"`, 1), http.StatusOK, `"MaxTokenTTL":"2h"`)
 		c.expectResponse(client, "PUT /v1/acl/auth-method"+root, method, http.StatusOK, `"MaxTokenTTL":"1h"`)
+		c.expectResponse(client, "PUT /v1/acl/auth-method"+root+"&create-only", method, http.StatusInternalServerError, "already exists")
 		goClient := c.apiClientWithToken("root", "a")
 		if _, err := goClient.CreateACLAuthMethod(t.Context(), api.ACLAuthMethod{Name: "ci", Type: "jwt", Config: issuer.Config(nil)}); !errors.Is(err, api.ErrNameInUse) {
 			t.Errorf("the Go client creates an auth method again with the error %v", err)

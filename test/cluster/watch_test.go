@@ -110,18 +110,30 @@ func TestUnchangedWriteKeepsIndex(t *testing.T) {
 	})
 }
 
-// Providers before 0.4.0 report a conflict if a check-and-set keeps the index. Their client sends the same headers as today's.
-func TestOwnClientAdvancesIndexWithCAS(t *testing.T) {
+// A check-and-set of an unchanged value assigns a new index only on request, or for the Go client of the previous release.
+func TestNewIndexWithCAS(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		for _, n := range watchedNodes(t) {
-			for _, own := range []bool{false, true} {
+			for name, tc := range map[string]struct {
+				header     http.Header
+				asks, want bool
+			}{
+				"the Go client":                {nil, true, true},
+				"the Go client behind a proxy": {http.Header{"User-Agent": {"proxy"}, "Accept-Encoding": {"identity"}}, true, true},
+				"the previous Go client":       {nil, false, true},
+				"no User-Agent":                {http.Header{"User-Agent": {""}}, false, false}, // a client node must not add its own
+				"a program with an encoding":   {http.Header{"Accept-Encoding": {"identity"}}, false, false},
+				"a program with Accept":        {http.Header{"Accept": {"*/*"}}, false, false},
+				"a program with Content-Type":  {http.Header{"Content-Type": {"text/plain"}}, false, false},
+			} {
 				client, err := api.New(api.Config{
-					Addresses: []string{n.URL}, DialContext: n.Client.Transport.(*http.Transport).DialContext,
+					Addresses: []string{n.URL}, DialContext: n.Client.Transport.(*http.Transport).DialContext, Header: tc.header,
 					Authorize: func(r *http.Request) {
 						r.Header.Set("X-Consul-Token", "root")
-						if !own {
-							r.Header.Set("User-Agent", "") // a client node must not add its own
+						if query := r.URL.Query(); !tc.asks {
+							query.Del("new-index")
+							r.URL.RawQuery = query.Encode()
 						}
 					},
 				})
@@ -130,10 +142,10 @@ func TestOwnClientAdvancesIndexWithCAS(t *testing.T) {
 				}
 				t.Cleanup(client.Close)
 				client.AuthorizeAll()
-				key := fmt.Sprint(n.Name, own)
+				key := n.Name + "/" + name
 				created := indexAfterCAS(t, client, key, 0)
-				if next := indexAfterCAS(t, client, key, created); (next > created) != own {
-					t.Errorf("at %s, with own = %t: the index %d became %d", n.Name, own, created, next)
+				if next := indexAfterCAS(t, client, key, created); (next > created) != tc.want {
+					t.Errorf("%s at %s: the index %d became %d", name, n.Name, created, next)
 				}
 			}
 		}

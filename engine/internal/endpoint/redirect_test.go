@@ -56,16 +56,6 @@ func TestRedirectsToCleanPaths(t *testing.T) {
 		}
 	}
 
-	// The Go client of 0.2.0 does not send ?literal. Consul's accepts compression.
-	for encoding, want := range map[string]int{"": http.StatusNotFound, "gzip": http.StatusTemporaryRedirect} {
-		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(t.Context(), http.MethodGet, "http://localhost/v1/kv/app//a", http.NoBody)
-		r.Header.Set("User-Agent", "Go-http-client/1.1")
-		r.Header.Set("Accept-Encoding", encoding)
-		if h.ServeHTTP(w, r); w.Code != want {
-			t.Errorf("Accept-Encoding %q: got %d, want %d", encoding, w.Code, want)
-		}
-	}
-
 	s := httptest.NewServer(h)
 	defer s.Close()
 	c, err := api.New(api.Config{Addresses: []string{s.URL}})

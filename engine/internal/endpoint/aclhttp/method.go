@@ -68,7 +68,7 @@ func (e *Endpoints) AuthMethod(w http.ResponseWriter, r *http.Request, p *reques
 		return err
 	}
 	m := req.ACLAuthMethod
-	if p.Rest == "" && !request.FromGoClient(r) { // as in Consul, this updates an existing one; the provider relies on the refusal
+	if p.Rest == "" && !p.CreateOnly && !request.FromPreviousClient(r) { // as in Consul, this updates an existing one
 		was, exists = acl.AuthMethod(c, m.Name)
 	}
 	m.Name, m.Type, m.CreateIndex, m.ModifyIndex = cmp.Or(m.Name, was.Name), cmp.Or(m.Type, was.Type), 0, 0

@@ -168,9 +168,6 @@ func (e *Endpoints) CoordinateDatacenters(w http.ResponseWriter, r *http.Request
 	for _, m := range e.allServers(r.Context(), members) {
 		for i := range all {
 			if name, ok := strings.CutSuffix(m.Name, "."+all[i].Datacenter); ok {
-				if request.FromGoClient(r) { // before 0.3.0, it does not add the datacenter itself
-					name = m.Name
-				}
 				at := coordinate.NewCoordinate(coordinate.DefaultConfig())
 				at.Height = far[all[i].Datacenter].Seconds()
 				all[i].Coordinates = append(all[i].Coordinates, coordinateOf(name, at))

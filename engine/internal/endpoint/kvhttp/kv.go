@@ -144,7 +144,7 @@ func (e *Endpoints) put(w http.ResponseWriter, r *http.Request, key string, p *r
 	}
 	if p.HasCAS {
 		cmd.Op = kv.OpCAS
-		cmd.AlwaysWrite = request.FromGoClient(r) // released providers report a conflict unless the index advances
+		cmd.AlwaysWrite = p.NewIndex || request.FromPreviousClient(r)
 		if cmd.Index, err = number("cas", p.CAS); err != nil {
 			return err
 		}

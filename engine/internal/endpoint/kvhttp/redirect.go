@@ -40,7 +40,7 @@ func redirectTarget(r *http.Request, key string, p *request.Params) (string, boo
 	if !isKey || cleanKey == key || r.URL.Query().Has("literal") || p.Limit != "" || p.After != "" || p.HasSince {
 		return "", false
 	}
-	return cleanKey, !request.FromGoClient(r) // before 0.3.0, it does not send ?literal
+	return cleanKey, true
 }
 
 // errFound stops a list at its first key.

@@ -8,9 +8,12 @@ import (
 	"strings"
 )
 
-// FromGoClient reports whether a request appears to come from package api, whose earlier releases expect some behaviour
-// that differs from Consul's. They do not identify themselves, but unlike Consul's Go client they disable compression.
-// A caller can choose the result, so it must never decide access.
-func FromGoClient(r *http.Request) bool {
-	return strings.HasPrefix(r.UserAgent(), "Go-http-client/") && r.Header.Get("Accept-Encoding") == ""
+// FromPreviousClient reports whether a request has the headers of package api in the previous release, which expects the
+// effects of ?new-index and ?create-only without sending them. Any other Go program that disables compression and sets neither
+// Accept nor Content-Type looks the same. A caller can choose the result, so it must never decide access.
+//
+// Remove it and its two uses after the next release.
+func FromPreviousClient(r *http.Request) bool {
+	h := r.Header
+	return strings.HasPrefix(r.UserAgent(), "Go-http-client/") && h.Get("Accept-Encoding") == "" && h.Get("Accept") == "" && h.Get("Content-Type") == ""
 }

@@ -22,6 +22,8 @@ type Params struct {
 	MaxStale                         time.Duration
 	CAS, Flags                       string
 	HasCAS, HasFlags                 bool
+	NewIndex                         bool // a check-and-set assigns a new index even if it changes nothing
+	CreateOnly                       bool // an existing auth method is not updated
 	HasAcquire, HasRelease           bool
 	Session                          string        // of ?acquire or ?release
 	Rest                             string        // the path after the route's prefix
@@ -118,6 +120,10 @@ func (p *Params) set(name, value string) error {
 		if !p.HasCAS {
 			p.CAS, p.HasCAS = value, true
 		}
+	case "new-index":
+		p.NewIndex = true
+	case "create-only":
+		p.CreateOnly = true
 	case "flags":
 		if !p.HasFlags {
 			p.Flags, p.HasFlags = value, true

@@ -113,4 +113,6 @@ func Brief(r *http.Request) bool {
 }
 
 // fastParams are the query parameters that do not block, request a list or name another datacenter.
-var fastParams = []string{"raw", "stale", "consistent", "cas", "flags", "acquire", "release", "leader", "max_stale", "pretty", "partition", "token", "note"}
+var fastParams = []string{
+	"raw", "stale", "consistent", "cas", "new-index", "flags", "acquire", "release", "leader", "max_stale", "pretty", "partition", "token", "note",
+}
