@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health/healthtest"
 )
 
 // noon is the current time in the fixtures.
@@ -66,8 +67,8 @@ func nodeStores(node string, stores ...api.Store) api.NodeStores {
 }
 
 func store(path, device, majMin string, f api.Failover, p api.Partition) api.Store {
-	return api.Store{ID: "store-" + path, Path: path, Mountpoint: path, Device: device, MajMin: majMin, SizeBytes: 10 << 30, FreeBytes: 6<<30 + 700<<20,
-		Attrs: []string{}, Partitions: []api.Partition{p}, ConfiguredBackend: "wal", EffectiveBackend: "wal", Failover: f}
+	return healthtest.Judged(api.Store{ID: "store-" + path, Path: path, Mountpoint: path, Device: device, MajMin: majMin, SizeBytes: 10 << 30, FreeBytes: 6<<30 + 700<<20,
+		Attrs: []string{}, Partitions: []api.Partition{p}, ConfiguredBackend: "wal", EffectiveBackend: "wal", Failover: f})[0]
 }
 
 func partition(name, node, leader string) api.Partition {

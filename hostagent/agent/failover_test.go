@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health/healthtest"
 )
 
 // TestFailoverProblems checks the problems reported for each state of a failover log. A healthy log has none.
@@ -50,7 +51,7 @@ func TestFailoverProblems(t *testing.T) {
 			s := api.Store{Path: "/d1", Device: "/dev/sdb", MajMin: "8:16",
 				Failover: api.Failover{Mode: "side-disk", Active: "primary", Sides: []api.Side{{Path: "/side", Armed: true, Healthy: true}}}}
 			tc.change(&s.Failover)
-			got := failoverProblems(&api.NodeStores{Stores: []api.Store{s}})
+			got := failoverProblems(&api.NodeStores{Stores: healthtest.Judged(s)})
 			if len(got) != len(tc.want) {
 				t.Fatalf("%+v", got)
 			}

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health/healthtest"
 )
 
 func TestRefuseHungDisk(t *testing.T) {
@@ -34,7 +35,7 @@ func TestRefuseHungDisk(t *testing.T) {
 		"hung":                    {log: api.Failover{HungNS: long}, refused: true},
 		"hung, with its failover": {log: api.Failover{HungNS: long, Active: api.Secondary}, refused: true},
 	} {
-		err := refuseHungDisk(&api.NodeStores{Stores: []api.Store{{Path: "/d1"}, {Path: "/d2", Failover: tc.log}}})
+		err := refuseHungDisk(&api.NodeStores{Stores: healthtest.Judged(api.Store{Path: "/d1"}, api.Store{Path: "/d2", Failover: tc.log})})
 		if (err != nil) != tc.refused || err != nil && !strings.Contains(err.Error(), "/d2") {
 			t.Errorf("%s: %v", name, err)
 		}
@@ -51,7 +52,7 @@ func (runningEngine) Restart() error         { return errors.New("the restart wa
 func TestNoRestartWhileDataDiskHangs(t *testing.T) {
 	spec := twoStores()
 	report := api.NodeStores{Node: spec.Node, NodeID: config.NodeID(spec.Cluster.ID, spec.Node), ClusterID: spec.Cluster.ID,
-		Stores: []api.Store{{Path: "/d1", Failover: api.Failover{Active: api.Secondary, HungNS: int64(time.Minute)}}}}
+		Stores: healthtest.Judged(api.Store{Path: "/d1", Failover: api.Failover{Active: api.Secondary, HungNS: int64(time.Minute)}})}
 	engine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(report) // fails only if the agent has stopped waiting
 	}))

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health/healthtest"
 )
 
 // Only a disk that hangs or fails makes a plan refuse. Every failover makes an apply wait.
@@ -29,7 +30,7 @@ func TestFailback(t *testing.T) {
 	} {
 		tc.log.Active = api.Secondary
 		seen := observe.Node{Name: "b"}
-		seen.Status.Engine = agentapi.Engine{State: agentapi.EngineRunning, Stores: &api.NodeStores{Node: "b", Stores: []api.Store{{Path: "/data", Failover: tc.log}}}}
+		seen.Status.Engine = agentapi.Engine{State: agentapi.EngineRunning, Stores: &api.NodeStores{Node: "b", Stores: healthtest.Judged(api.Store{Path: "/data", Failover: tc.log})}}
 		nodes := Nodes(clustertest.ThreeNodes(), observe.Nodes{"b": seen})
 		if got := AfterFailback(nodes)[0].problemOf(health.FailedOver) != ""; got != tc.stalled || (len(seen.Stalled()) > 0) != tc.stalled {
 			t.Errorf("%s: a plan sees the failover: %t; stalled: %v", name, got, seen.Stalled())

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health/healthtest"
 )
 
 // TestRestarts parses clusters and prints the order of their restarts, or the reason why a restart may not start or is
@@ -117,7 +118,7 @@ func parseNodes(t *testing.T, input string) []Node {
 			}
 		}
 		if !role.Client {
-			st.Engine.Stores = &api.NodeStores{Stores: stores}
+			st.Engine.Stores = &api.NodeStores{Stores: healthtest.Judged(stores...)}
 		}
 		d.Nodes[name], seen[name] = role, observe.Node{Name: name, Status: st}
 	}

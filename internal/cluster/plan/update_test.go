@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health/healthtest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -24,7 +25,7 @@ import (
 func TestUpdateNeedsNodes(t *testing.T) {
 	failing := observe.Node{Name: "b", Status: agentapi.Status{Stores: []agentapi.StoreStatus{{ID: "old"}},
 		Engine: agentapi.Engine{State: agentapi.EngineRunning, Stores: &api.NodeStores{Node: "b",
-			Stores: []api.Store{{Path: "/data", Failover: api.Failover{Active: api.Secondary, PrimaryError: "input/output error"}}}}}}}
+			Stores: healthtest.Judged(api.Store{Path: "/data", Failover: api.Failover{Active: api.Secondary, PrimaryError: "input/output error"}})}}}}
 	for name, tc := range map[string]struct {
 		change  func(*spec.Cluster)
 		refused []string

@@ -18,7 +18,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // DataSource is the data source holdfast_stores.
@@ -167,7 +166,7 @@ func describe(node string, s api.Store) store {
 		Node: node, ID: s.ID, Path: s.Path, Mountpoint: s.Mountpoint, Device: s.Device, MajMin: s.MajMin,
 		SizeBytes: s.SizeBytes, FreeBytes: s.FreeBytes, Attrs: append([]string{}, s.Attrs...),
 		ConfiguredBackend: s.ConfiguredBackend, EffectiveBackend: s.EffectiveBackend,
-		Partitions: []partition{}, Failover: describeFailover(s.Failover), Condition: string(health.ConditionOf(&s).State),
+		Partitions: []partition{}, Failover: describeFailover(s.Failover), Condition: string(s.Condition.State),
 	}
 	for _, p := range s.Partitions {
 		d.Partitions = append(d.Partitions, partition{

@@ -31,7 +31,7 @@ func Disks(r *api.NodeStores, now time.Time) (all []Finding) {
 func fillingDisks(r *api.NodeStores) (all []Finding) {
 	for i := range r.Stores {
 		s := &r.Stores[i]
-		if s.FreeBytes < s.SizeBytes/4 && !ConditionOf(s).Full {
+		if s.FreeBytes < s.SizeBytes/4 && !s.Condition.Full {
 			all = append(all, Finding{
 				Kind: DiskFilling, Severity: Notice, Summary: fmt.Sprintf("less than a quarter of the data disk of %s is free", s.Path),
 				Detail: fmt.Sprintf("%d of %d MB are free", s.FreeBytes>>20, s.SizeBytes>>20), Remedy: RemedyDiskSpace,
@@ -44,7 +44,7 @@ func fillingDisks(r *api.NodeStores) (all []Finding) {
 // dataDisk reports a store that the verdict calls stalled or slow. The report of the failover log only selects the wording.
 // Damage and a lack of space have their own findings.
 func dataDisk(s *api.Store, now time.Time) []Finding {
-	c := ConditionOf(s)
+	c := s.Condition
 	f := Finding{Severity: Critical, Transient: !LastingStall(s), Remedy: onDisk(RemedyDisk, s)}
 	if len(s.Partitions) == 1 {
 		f.Partition = s.Partitions[0].Name
@@ -74,7 +74,7 @@ func dataDisk(s *api.Store, now time.Time) []Finding {
 
 // failedSnapshot reports a data disk that rejects snapshots, unless the findings about its log or its free space explain that.
 func failedSnapshot(s *api.Store) []Finding {
-	c := ConditionOf(s)
+	c := s.Condition
 	explained := s.Failover.PrimaryError != "" || (c.Full && c.State == api.StoreShortOfSpace)
 	if c.SnapshotError == "" || explained {
 		return nil
@@ -90,12 +90,12 @@ func failedSnapshot(s *api.Store) []Finding {
 func describeHang(f *Finding, s *api.Store) {
 	f.Kind = DiskHung
 	f.Summary = fmt.Sprintf("the data disk of %s hangs and blocks its log", s.Path)
-	f.Detail = fmt.Sprintf("the log has been waiting for %v", wholeSeconds(ConditionOf(s).WaitNS))
+	f.Detail = fmt.Sprintf("the log has been waiting for %v", wholeSeconds(s.Condition.WaitNS))
 	if write := wholeSeconds(s.Failover.HungNS); write > 0 {
 		f.Detail = fmt.Sprintf("it has not responded for %v", write)
 		f.Remedy = onDisk(RemedyDiskHung, s)
 	}
-	if c := ConditionOf(s); c.Reason == snapshotHangs {
+	if c := s.Condition; c.Reason == snapshotHangs {
 		f.Summary = fmt.Sprintf("the data disk of %s hangs", s.Path)
 		f.Detail = fmt.Sprintf("a snapshot has been waiting for %v", wholeSeconds(c.WaitNS))
 	}
@@ -103,7 +103,7 @@ func describeHang(f *Finding, s *api.Store) {
 
 // describeFailover completes the finding for a log that writes to its side disk.
 func describeFailover(f *Finding, s *api.Store, now time.Time) {
-	c := ConditionOf(s)
+	c := s.Condition
 	log := &s.Failover
 	sidePath := "of the store"
 	if side := armedSide(s); side != nil {

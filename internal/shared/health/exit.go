@@ -102,7 +102,7 @@ func sustains(r *api.NodeStores, own *api.Partition, sideCounts bool) bool {
 	for i := range r.Stores {
 		s := &r.Stores[i]
 		onSide := sideCounts && s.Failover.Active == api.Secondary && s.Failover.Off == "" && sideBridges(s)
-		if ConditionOf(s).State != api.StoreWorking && !onSide {
+		if s.Condition.State != api.StoreWorking && !onSide {
 			return false
 		}
 		member = member || slices.ContainsFunc(s.Partitions, func(p api.Partition) bool {

@@ -123,6 +123,9 @@ func TestDispensable(t *testing.T) {
 				}
 			}
 			tc.change(r, v)
+			for _, report := range r {
+				judgeStores(report)
+			}
 			if got := Dispensable(r["a"], true, v, r); got != tc.want {
 				t.Errorf("a bridged server: got %t", got)
 			}

@@ -46,7 +46,7 @@ func sideDisks(s *api.Store) (all []Finding) {
 			off.Variant = BadSide
 		}
 		soon := log.Outlasting && side.TimeLeftNS > 0 && time.Duration(side.TimeLeftNS) < minTimeLeft
-		if soon && side.DataDiskFirst && !ConditionOf(s).Full {
+		if soon && side.DataDiskFirst && !s.Condition.Full {
 			all = append(all, Finding{Kind: DiskFull, Variant: RunningOut, Severity: Critical, Summary: fmt.Sprintf("the data disk of %s will soon be full", s.Path),
 				Detail: "the next snapshot must fit on it" + timeLeft(side),
 				Remedy: RemedyDiskFilling})

@@ -138,29 +138,6 @@ func (f StoreFacts) state() (state api.StoreState, reason string) {
 	return api.StoreWorking, ""
 }
 
-// ConditionOf returns the verdict in a store's report. Engines before 0.4.0 report none, so it is derived from the facts that
-// they do report.
-func ConditionOf(s *api.Store) api.Condition {
-	if s.Condition.State != "" {
-		return s.Condition
-	}
-	log := &s.Failover
-	facts := StoreFacts{
-		Path:       s.Path,
-		Call:       time.Duration(log.HungNS),
-		WriteError: log.PrimaryError,
-		OnSide:     log.Active == api.Secondary,
-		KeepsUp:    log.KeepsUp,
-	}
-	if len(log.Sides) > 0 {
-		facts.SidePath = log.Sides[0].Path
-	}
-	if s.Integrity != nil && len(s.Integrity.Damage) > 0 {
-		facts.DamagedFile = s.Integrity.Damage[0].Path
-	}
-	return JudgeStore(facts)
-}
-
 // Faulty reports whether a store needs attention. A store that is merely slow keeps up, and blocks nothing.
 func Faulty(c api.Condition) bool {
 	state := cmp.Or(c.State, api.StoreWorking)
@@ -169,17 +146,17 @@ func Faulty(c api.Condition) bool {
 
 // failsWrites reports whether the log has an error of the data disk that the verdict does not attribute to damage.
 func failsWrites(s *api.Store) bool {
-	return s.Failover.PrimaryError != "" && ConditionOf(s).State != api.StoreDamaged
+	return s.Failover.PrimaryError != "" && s.Condition.State != api.StoreDamaged
 }
 
 // LastingStall reports whether a store's data disk rejects writes, or has been stalled for longer than a busy machine explains.
 func LastingStall(s *api.Store) bool {
-	return failsWrites(s) || time.Duration(ConditionOf(s).WaitNS) >= stallTime
+	return failsWrites(s) || time.Duration(s.Condition.WaitNS) >= stallTime
 }
 
 // CatchingUp reports whether a store is stalled only by its backlog, so that waiting resolves the stall.
 func CatchingUp(s *api.Store) bool {
-	c := ConditionOf(s)
+	c := s.Condition
 	responds := s.Failover.PrimaryError == "" && c.SnapshotError == "" && !c.Blocked && !hangs(c)
 	return c.State == api.StoreStalled && responds
 }
@@ -195,7 +172,7 @@ func pausing(s *api.Store) bool { return time.Duration(s.Failover.HungNS) >= lat
 // disk hangs too, so the health of the side disk counts as well.
 func sideBridges(s *api.Store) bool {
 	side := armedSide(s)
-	return !ConditionOf(s).Blocked && (side == nil || side.Healthy)
+	return !s.Condition.Blocked && (side == nil || side.Healthy)
 }
 
 // armedSide returns the side disk that a log writes to or would write to, or nil.

@@ -71,11 +71,21 @@ func TestCompactionThatMetDamage(t *testing.T) {
 	}
 }
 
-func TestConditionOfOlderEngine(t *testing.T) {
-	s := &api.Store{Path: "/mnt/data", Failover: api.Failover{Sides: []api.Side{{Path: "/mnt"}}}}
+// judgeStores gives the stores of a report that have no condition the one that an engine would report for their logs.
+func judgeStores(r *api.NodeStores) {
+	for i := range r.Stores {
+		if s := &r.Stores[i]; s.Condition.State == "" {
+			log := &s.Failover
+			s.Condition = JudgeStore(StoreFacts{
+				Path: s.Path, Call: time.Duration(log.HungNS), WriteError: log.PrimaryError, OnSide: log.Active == api.Secondary, KeepsUp: log.KeepsUp,
+			})
+		}
+	}
+}
+
+func TestDamageNamesItsDisk(t *testing.T) {
 	for file, disk := range map[string]string{"/mnt/side/1/default/0.jnl": "/mnt", "/mnt/data/raft/default/fence": "/mnt/data"} {
-		s.Integrity = &api.Integrity{Damage: []api.Damage{{Path: file}}}
-		if got := ConditionOf(s); got.State != api.StoreDamaged || got.Disk != disk {
+		if got := JudgeStore(StoreFacts{Path: "/mnt/data", SidePath: "/mnt", DamagedFile: file}); got.State != api.StoreDamaged || got.Disk != disk {
 			t.Errorf("%s is damaged: got %+v, want the disk %s", file, got, disk)
 		}
 	}

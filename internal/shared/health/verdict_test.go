@@ -116,6 +116,9 @@ func TestProgress(t *testing.T) {
 func (c cluster) judge() Verdict {
 	var nodes []Node
 	for _, name := range names {
+		if r := c[name].Report; r != nil {
+			judgeStores(r)
+		}
 		nodes = append(nodes, *c[name])
 	}
 	return Judge(nodes, noon)

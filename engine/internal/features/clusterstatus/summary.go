@@ -103,7 +103,7 @@ func summarize(self *api.NodeStores, all []observation, now time.Time) *Cluster 
 				s := &r.Stores[i]
 				server.Disks = append(server.Disks, Disk{
 					Path: s.Path, SizeBytes: s.SizeBytes, FreeBytes: s.FreeBytes,
-					Failover: s.Failover.Verdict().State, Condition: health.ConditionOf(s),
+					Failover: s.Failover.Verdict().State, Condition: s.Condition,
 				})
 			}
 		}

@@ -127,7 +127,7 @@ func membershipChanges(partition string, was, is map[string]api.RaftServer) (all
 func stalls(now time.Time, r *api.NodeStores) (all []condition) {
 	for i := range r.Stores {
 		s := &r.Stores[i]
-		c := health.ConditionOf(s)
+		c := s.Condition
 		if c.State != api.StoreStalled {
 			continue
 		}
