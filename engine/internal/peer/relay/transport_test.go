@@ -131,7 +131,7 @@ func (rig *transportRig) burst(target string, handshake time.Duration) {
 func TestBurstLeavesProbesTheirConnection(t *testing.T) {
 	withTransport(t, http.StatusTooManyRequests, func(t *testing.T, rig *transportRig) {
 		rig.burst("/wait", 2*probeTimeout)
-		for second := range 30 {
+		for second := range 15 { // the requests of the burst time out after 19 s
 			time.Sleep(time.Second)
 			err := rig.relay.get(t.Context(), "a:1", "/v1/status/peers", nil)
 			if err != nil || !rig.relay.Ready(t.Context()) {

@@ -212,7 +212,7 @@ func FuzzApply(f *testing.F) {
 
 func TestUpgrade(t *testing.T) {
 	for status, refused := range map[int]bool{
-		http.StatusSwitchingProtocols: false, http.StatusNotFound: true, StatusRefused: true, http.StatusServiceUnavailable: false, http.StatusOK: false,
+		http.StatusSwitchingProtocols: false, http.StatusNotFound: false, StatusRefused: true, http.StatusServiceUnavailable: false, http.StatusOK: false,
 	} {
 		server := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 			if status != http.StatusSwitchingProtocols || !Requested(r) {
