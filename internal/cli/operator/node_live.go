@@ -4,6 +4,7 @@
 package operator
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -111,7 +112,7 @@ func (o *observation) whyNotLive(n nodeStatus, server surveyedServer) (reason, d
 	case server.Reason == reasonRefused:
 		return reasonRefused, notListening(server.Address)
 	}
-	return server.Reason, fmt.Sprintf("%s cannot reach it at %s: %s. %s", o.observer, server.Address, server.Error, silenceCauses)
+	return cmp.Or(server.Reason, "unreachable"), fmt.Sprintf("%s cannot reach it at %s: %s. %s", o.observer, server.Address, server.Error, silenceCauses)
 }
 
 const (
