@@ -10,6 +10,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"path"
 	"path/filepath"
 	"regexp"
 	"runtime"
@@ -79,9 +80,18 @@ func forEachFile(t *testing.T, pattern string, test func(t *testing.T, s schedul
 	}
 }
 
+// quickSchedules are the files in testdata that the short tier runs. They are brief, and each has another kind of fault.
+var quickSchedules = []string{
+	"copy-across-a-partition", "full-follower-of-two", "lost-writes-after-a-restart", "new-server-moves",
+	"peer-returns-during-stall", "power-cut-on-side-disks", "received-snapshot-fails", "wrong-clocks",
+}
+
 // TestKept runs the schedules in testdata.
 func TestKept(t *testing.T) {
 	forEachFile(t, cmp.Or(*scheduleFile, "testdata/*.txt"), func(t *testing.T, s schedule.Schedule, _ string) {
+		if *scheduleFile == "" && !slices.Contains(quickSchedules, path.Base(t.Name())) {
+			tier.Costly(t)
+		}
 		summary := mustHold(t, s)
 		if strings.Contains(t.Name(), "/lost-writes") && summary.Counts[reportedLosses] == 0 {
 			t.Error("the schedule has lost no write")
@@ -94,6 +104,7 @@ func TestKept(t *testing.T) {
 
 // TestJudgeFinds runs schedules that break an assumption. Their first line is a pattern for the finding.
 func TestJudgeFinds(t *testing.T) {
+	tier.Costly(t)
 	forEachFile(t, "testdata/findings/*.txt", func(t *testing.T, s schedule.Schedule, text string) {
 		want, _, _ := strings.Cut(strings.TrimPrefix(text, "# "), "\n")
 		found, _, _ := strings.Cut(runJudged(t, s, false).Findings, "\n\n")

@@ -11,10 +11,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/simdisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // TestServicesSurviveAStall registers a service while disks hang, and kills the process before they recover.
 func TestServicesSurviveAStall(t *testing.T) {
+	tier.Costly(t)
 	for name, tc := range map[string]struct {
 		sideHangs bool
 		loss      simdisk.Loss

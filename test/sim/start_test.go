@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // slowRead wraps disks and their log so that the first log read is delayed.
@@ -43,6 +44,7 @@ func (s *slowRead) GetLog(index uint64, e *raft.Log) error {
 
 // TestLongStart checks that a node with a large store may take more than 40 s to start, and still detects a hung disk.
 func TestLongStart(t *testing.T) {
+	tier.Costly(t)
 	for name, tc := range map[string]struct {
 		size  int64
 		takes time.Duration
@@ -93,6 +95,7 @@ func (s *slowConversion) ConvertLog(ctx context.Context, _ string, o logstore.Op
 // TestLongConversion checks that a conversion continues while it makes progress. After a stall the node starts with its
 // old log, and a hung disk fails the start.
 func TestLongConversion(t *testing.T) {
+	tier.Costly(t)
 	for name, tc := range map[string]struct {
 		size      int64
 		steps     int

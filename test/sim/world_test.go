@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // inWorld runs a test that has its own clients, on a cluster that is set up. A finding fails it.
@@ -83,6 +84,7 @@ func (misleading) Tidy() {}
 
 // The judge expects a stall of one disk, and must object if the cluster behaves as if something else had happened.
 func TestRulesForOneBadDiskCanFail(t *testing.T) {
+	tier.Costly(t)
 	for instead, want := range map[string]string{
 		"isolate a,b":                   "rule 2: no write",
 		"step-clock a time=1s":          "rule 3: no finding has named",
