@@ -110,10 +110,7 @@ func settings(*testing.T) string {
 			values = "`auto`, or " + values
 		}
 		def := s.Default(false)
-		switch {
-		case s.Strict != "":
-			def = s.Strict
-		case s.Default(true) != def:
+		if s.Default(true) != def {
 			def += "; " + s.Default(true) + " with failover"
 		}
 		fmt.Fprintf(&b, "| `%s` | %s | %s | %s |\n", s.Name, def, values, s.Help)

@@ -113,6 +113,9 @@ type Command struct {
 func (c Command) With(s Settings, level uint64) Command {
 	writesKeys := c.Op == OpPut || c.Op == OpCAS || c.Op == OpLock || c.Op.hasTxn()
 	c.KeepUnchanged = writesKeys && !c.AlwaysWrite && level >= watchLevel && s.Enabled(SettingKeepUnchangedIndex)
+	if c.Op == OpSettings {
+		c.Settings = s.explicitResets(c.Settings)
+	}
 	return c
 }
 

@@ -28,17 +28,16 @@ type Settings struct {
 	// Index of the last change, 0 if there was none.
 	Index uint64
 	// Founded is the level at which the partition first supported a catalog and ACLs, or 0 if that was below level 9.
-	// It is at most 11 if the partition had keys before. It decides which defaults are strict; see Setting.Strict.
+	// It is at most 11 if the partition had keys before. Snapshots and hashes contain it, and Conversion reads it.
 	Founded uint64
 }
 
-// Effective returns the value of every setting: the one that was set, or else the strict default of a cluster that has
-// it, or else the one in defaults.
+// Effective returns the value of every setting: the one that was set, or else the one in defaults.
 func (s Settings) Effective(defaults map[string]string) map[string]string {
 	all := maps.Clone(defaults)
-	for i := range settings.All {
-		if row := &settings.All[i]; s.strict(row) {
-			all[row.Name] = row.Strict
+	for _, name := range implicitSettings {
+		if s.implicitlyFalse(name) {
+			all[name] = "false"
 		}
 	}
 	maps.Copy(all, s.Set)
@@ -53,38 +52,21 @@ func (s Settings) Value(name string) string {
 	if value, ok := s.Set[name]; ok {
 		return value
 	}
-	switch row, ok := settings.Lookup(name); {
-	case !ok:
-		return ""
-	case s.strict(&row):
-		return row.Strict
-	default:
+	if s.implicitlyFalse(name) {
+		return "false"
+	}
+	if row, ok := settings.Lookup(name); ok {
 		return row.Default(false)
 	}
-}
-
-// Lenient returns the settings that keep the default of an earlier release, although new clusters have a safer one. A
-// setting with an explicit value is not among them, and neither is one for ACLs while ACLs are disabled.
-func (s Settings) Lenient() []Setting {
-	var rows []Setting
-	for i := range settings.All {
-		row := &settings.All[i]
-		_, set := s.Set[row.Name]
-		if row.Risk != "" && !set && !s.strict(row) && (!strings.HasPrefix(row.Name, SettingsOfACL) || s.Enabled(SettingACL)) {
-			rows = append(rows, *row)
-		}
-	}
-	return rows
-}
-
-// strict reports whether the default of a setting is its strict value in this cluster.
-func (s Settings) strict(row *Setting) bool {
-	return row.Strict != "" && s.Founded >= max(row.Level, row.StrictLevel)
+	return ""
 }
 
 func (c *Command) validateSettings() error {
 	if len(c.Settings) == 0 {
 		return fmt.Errorf("%w: the settings change is empty", ErrInvalid)
+	}
+	if value := c.Settings[SettingExactRules]; value != nil && *value != "true" { // the state machine still accepts "false"
+		return fmt.Errorf(`%w: setting %q can only be "true": ACL rules are always evaluated as in Consul`, ErrInvalid, SettingExactRules)
 	}
 	return c.validateValue()
 }

@@ -32,10 +32,10 @@ func TestExitIfBlockedNeedsLevel15(t *testing.T) {
 	if want := `setting "storage.max_sync_exit": "if-blocked" is neither "always" nor "if-quorum"`; err == nil || err.Error() != want {
 		t.Errorf("at level 14: %v", err)
 	}
-	for founded, want := range map[uint64]string{formatlevel.V14: ExitIfQuorum, formatlevel.V15: ExitIfBlocked} {
+	for _, founded := range []uint64{formatlevel.V14, formatlevel.V15} {
 		m := New()
 		apply(t, m, Command{Op: OpLevel, Index: founded}, Command{Op: OpLevel, Index: formatlevel.V15})
-		if got := throughSnapshot(t, m).Settings().Value(SettingMaxSyncExit); got != want {
+		if got := throughSnapshot(t, m).Settings().Value(SettingMaxSyncExit); got != ExitIfBlocked {
 			t.Errorf("a cluster that was founded at level %d has the default %s", founded, got)
 		}
 		apply(t, m, change)

@@ -172,13 +172,13 @@ func TestKeepUnchanged(t *testing.T) {
 	}
 }
 
-func TestOnlyNewClustersKeepUnchanged(t *testing.T) {
+func TestUnchangedKeysAreKeptByDefault(t *testing.T) {
 	put := Command{Op: OpPut, Key: "k"}
-	for first, want := range map[uint64]bool{FirstLevel: false, Level11: false, watchLevel: true} {
+	for _, first := range []uint64{FirstLevel, Level11, watchLevel} {
 		m := New()
 		apply(t, m, Command{Op: OpLevel, Index: first}, put, Command{Op: OpLevel, Index: watchLevel})
-		if got := put.With(m.Settings(), watchLevel).KeepUnchanged; got != want {
-			t.Errorf("created at level %d: KeepUnchanged is %t", first, got)
+		if !put.With(m.Settings(), watchLevel).KeepUnchanged {
+			t.Errorf("created at level %d: KeepUnchanged is false", first)
 		}
 		if put.With(m.Settings(), Level11).KeepUnchanged {
 			t.Error("a partition at level 11 received a command of level 12")

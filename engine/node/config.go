@@ -135,8 +135,6 @@ type Config struct {
 	Restrictions authz.Restrictions
 	// ServersByNodeID is wiring.Config.ServersByNodeID.
 	ServersByNodeID bool
-	// ConsulValues makes responses spell durations and empty metadata as Consul does, and not as earlier releases did.
-	ConsulValues bool
 	// TTLChecksOnly makes a server refuse the registration of checks that use the network or run a command.
 	TTLChecksOnly bool
 	// Definitions are the node's configured services, checks and metadata. SetDefinitions changes them.
@@ -493,7 +491,7 @@ func (c *Config) frontend() frontend.Options {
 		Limits: c.Limits, RetryWindow: c.RetryWindow, LoadBalancer: c.LoadBalancer, Listeners: c.Listeners,
 		HTTPHosts: c.HTTPHosts, DisableFastPath: c.DisableHTTPFastPath, DNSAddress: c.DNSAddress, Domain: c.Domain, DNS: c.DNS,
 		Restrictions: c.restrictions(), MetricNames: c.metricNames(), MetricsTo: c.metricReceivers(),
-		ConfigProblems: c.ConfigProblems, HostProblems: c.HostProblems, TimeOfDay: c.TimeOfDay, ConsulValues: c.ConsulValues,
+		ConfigProblems: c.ConfigProblems, HostProblems: c.HostProblems, TimeOfDay: c.TimeOfDay,
 		Gossip: c.Gossip, StateDir: dir, WAN: c.WAN, Network: c.Network, ListenHTTP: c.ListenHTTP, ListenDNS: c.ListenDNS,
 		Security: c.Security, Times: c.Times, Reload: c.Reload, Stop: c.Stop, Logger: c.Logger,
 	}

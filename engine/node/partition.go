@@ -24,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/conversion"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/history"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/resolver"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/session"
@@ -185,6 +186,7 @@ func (n *Node) connect(log *stores.Log, snapshots *raftlog.Snapshots, findings *
 		})
 		r.Use(n.access.Hooks())
 		n.setup = n.newSetup(r)
+		r.Use(conversion.Hooks(r, n.SetupPending, n.log))
 		n.authority = n.newAuthority(r)
 		n.migration = n.newMigration(r)
 		r.Use(n.migration.Hooks())

@@ -80,5 +80,5 @@ func (n *Node) activeSettings(defaultPartition *replica.Replica) kv.Settings {
 	if defaultPartition.Status().CaughtUp {
 		return defaultPartition.State().Settings()
 	}
-	return kv.Settings{Set: n.stores.CachedSettings(), Founded: defaultPartition.State().Settings().Founded}
+	return kv.Settings{Set: n.stores.CachedSettings()}
 }

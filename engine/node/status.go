@@ -20,7 +20,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
@@ -109,7 +108,6 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	add(health.Unenforced, n.access.Problem(), n.front.ACLProblem(enabled))
 	add(health.Services, n.access.RefusalsProblem())
 	if p := n.partitions[0]; p.LeaderInfo().Self { // the settings are the same on all servers
-		found = append(found, lenientDefaults(p.State().Settings(), p.State().Level())...)
 		add(health.ReadableSecrets, n.access.SecretsProblem())
 		add(health.Credential, n.access.MethodsProblem(now))
 		add(health.TokenEnding, n.access.TokensProblem(now))
@@ -121,20 +119,6 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	add(health.SetupPending, n.setup.Problem())
 	add(health.Migrating, n.migration.Problem())
 	add(health.Moving, n.migration.MoveProblem())
-	return found
-}
-
-// lenientDefaults returns a problem for each setting that keeps the default of an earlier release.
-func lenientDefaults(settings kv.Settings, level uint64) (found []api.Problem) {
-	for _, s := range settings.Lenient() {
-		next := fmt.Sprintf("Check that no client depends on this, and set %s to %q. Any explicit value removes this warning", s.Name, s.Strict)
-		if level < s.Level {
-			next = "Upgrade all servers and run holdfast operator level -raise. " + next
-		}
-		found = append(found, api.Problem{
-			Kind: string(health.LenientDefault), What: s.Name + " is " + s.Default(false) + " because the cluster predates it", Why: s.Risk, Next: next,
-		})
-	}
 	return found
 }
 

@@ -233,7 +233,6 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 	keepID(c)
 	recordClientPort(c, log)
 	cfg := nodeConfig(c, env.Version, log)
-	cfg.ConsulValues = env.Profile.Has(profile.ConsulValues)
 	cfg.Limits = limitsOf(c.EffectiveLimits(), memory.Bytes)
 	if c.Client == nil {
 		log.Info("memory limits", "memory_mib", memory.Bytes>>20, "source", string(memory.Source), "data_quota_mib", cfg.Limits.DataQuota>>20)

@@ -35,14 +35,10 @@ func TestACLSettingsReachClientNodes(t *testing.T) {
 		c.expectResponse(a, "PUT /v1/kv/app/k"+root, "v", http.StatusOK, "")
 		c.awaitResponse(web, "/v1/kv/app/"+token+"&keys", "app/k")
 
-		for _, exact := range []bool{true, false, true} {
-			set(kv.SettingExactRules, exact)
-			status := map[bool]int{true: http.StatusForbidden, false: http.StatusOK}[exact]
-			c.expectResponse(web, register+token, `{"Name": "shop"}`, http.StatusOK, "")
-			c.expectResponse(web, register+token, `{"Name": "vault"}`, status, "")
-			c.expectResponse(web, register+token, `{"Name": "Vault", "ID": "other"}`, status, "")
-			c.expectResponse(web, "PUT /v1/kv/app/k"+token, "v", status, "")
-		}
+		c.expectResponse(web, register+token, `{"Name": "shop"}`, http.StatusOK, "")
+		c.expectResponse(web, register+token, `{"Name": "vault"}`, http.StatusForbidden, "")
+		c.expectResponse(web, register+token, `{"Name": "Vault", "ID": "other"}`, http.StatusForbidden, "")
+		c.expectResponse(web, "PUT /v1/kv/app/k"+token, "v", http.StatusForbidden, "")
 
 		ended := make(chan int, 1)
 		go func() {

@@ -55,26 +55,23 @@ func TestAnonymousRequestsStayOutOfLog(t *testing.T) {
 		follower := c.Node(c.Follower("default"))
 		c.createServiceToken(follower, appToken, "web")
 		c.expectResponse(follower, "PUT /v1/catalog/register"+asRoot, externalNode, http.StatusOK, "true")
-		for _, exact := range []string{"true", "false"} {
-			c.expectResponse(follower, "PUT /v1/operator/settings"+asRoot, `{"settings": {"acl.exact_rules": "`+exact+`"}}`, http.StatusOK, "")
-			leader := c.Leader("default")
-			if !c.appends(leader, func() { c.request(follower, http.MethodPut, "/v1/kv/k"+asRoot, "v") }) {
-				t.Fatal("the test does not notice a write")
+		leader := c.Leader("default")
+		if !c.appends(leader, func() { c.request(follower, http.MethodPut, "/v1/kv/k"+asRoot, "v") }) {
+			t.Fatal("the test does not notice a write")
+		}
+		for _, route := range node.Routes() {
+			path := route.Path
+			if strings.HasSuffix(path, "/") {
+				path += unknownID
 			}
-			for _, route := range node.Routes() {
-				path := route.Path
-				if strings.HasSuffix(path, "/") {
-					path += unknownID
-				}
-				for _, method := range route.Methods {
-					for _, body := range bodies {
-						status := 0
-						if c.appends(leader, func() { status, _ = c.request(follower, method, path, body) }) {
-							t.Errorf("exact rules %s: %s %s %s reaches the log, with status %d", exact, method, path, body, status)
-						}
-						if method == http.MethodGet {
-							break
-						}
+			for _, method := range route.Methods {
+				for _, body := range bodies {
+					status := 0
+					if c.appends(leader, func() { status, _ = c.request(follower, method, path, body) }) {
+						t.Errorf("%s %s %s reaches the log, with status %d", method, path, body, status)
+					}
+					if method == http.MethodGet {
+						break
 					}
 				}
 			}

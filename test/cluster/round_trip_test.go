@@ -14,7 +14,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
@@ -118,45 +117,39 @@ func TestResponsesCanBeSentBack(t *testing.T) {
 	t.Parallel()
 	createdID := regexp.MustCompile(`^\{"(?:Accessor)?ID":"([^"]+)"`)
 	volatile := regexp.MustCompile(`"(ModifyIndex|index|StatusChangedAt)":[^,}]+`)
-	for consul, values := range map[bool][2]string{false: {`"30m80s"`, `"Meta":{}`}, true: {`"31m20s"`, `"Meta":null`}} {
-		t.Run(fmt.Sprint("consul=", consul), func(t *testing.T) {
-			virtual.Test(t, func(t *testing.T) {
-				c := New(t, Options{Configure: func(cfg *node.Config) {
-					gossiping(cfg)
-					withACLBlock(node.ACLConfig{InitialManagementToken: "root", DefaultToken: "root"})(cfg)
-					cfg.ConsulValues = consul
-				}})
-				server := c.Node(c.Leader("default"))
-				c.awaitResponse(server, "/v1/acl/tokens", "Initial Management")
-				id, jwt := "", string(testca.NewIssuer(t).Config(nil))
-				send := func(request, body string) string {
-					method, path, _ := strings.Cut(strings.ReplaceAll(request, "$ID", id), " ")
-					status, text := c.request(server, method, "/v1/"+path, body)
-					if status != http.StatusOK {
-						t.Errorf("%s with %s: %d %s", request, body, status, text)
-					}
-					return text
+	virtual.Test(t, func(t *testing.T) {
+		c := New(t, Options{Configure: func(cfg *node.Config) {
+			gossiping(cfg)
+			withACLBlock(node.ACLConfig{InitialManagementToken: "root", DefaultToken: "root"})(cfg)
+		}})
+		server := c.Node(c.Leader("default"))
+		c.awaitResponse(server, "/v1/acl/tokens", "Initial Management")
+		id, jwt := "", string(testca.NewIssuer(t).Config(nil))
+		send := func(request, body string) string {
+			method, path, _ := strings.Cut(strings.ReplaceAll(request, "$ID", id), " ")
+			status, text := c.request(server, method, "/v1/"+path, body)
+			if status != http.StatusOK {
+				t.Errorf("%s with %s: %d %s", request, body, status, text)
+			}
+			return text
+		}
+		for _, trip := range roundTrips {
+			if trip.create != "" {
+				created := send(trip.create, strings.ReplaceAll(trip.body, "$JWT", jwt))
+				if m := createdID.FindStringSubmatch(created); m != nil {
+					id = m[1]
 				}
-				send("PUT operator/settings", `{"settings": {"`+kv.SettingExactRules+`": "true"}}`) // otherwise some routes ignore unknown fields
-				for _, trip := range roundTrips {
-					if trip.create != "" {
-						created := send(trip.create, strings.ReplaceAll(trip.body, "$JWT", jwt))
-						if m := createdID.FindStringSubmatch(created); m != nil {
-							id = m[1]
-						}
-					}
-					before := send("GET "+trip.read, "")
-					send("PUT "+trip.write, fmt.Sprintf(cmp.Or(trip.around, "{%s}"), objectIn(t, before, trip.field)))
-					after := send("GET "+trip.read, "")
-					if volatile.ReplaceAllString(after, "") != volatile.ReplaceAllString(before, "") {
-						t.Errorf("%s has changed %s from\n%s to\n%s", trip.write, trip.read, before, after)
-					}
-				}
-				c.expectResponse(server, "PUT /v1/txn", `[{"KV": {"Verb": "cas", "Key": "deleted", "ModifyIndex": 5}}]`, http.StatusBadRequest, "no Index")
-				c.expectResponse(server, "GET /v1/acl/auth-method/m", "", http.StatusOK, values[0])
-				c.expectResponse(server, "GET /v1/acl/auth-methods", "", http.StatusOK, values[0])
-				c.expectResponse(server, "GET /v1/health/service/db?filter=Service.Meta+is+empty", "", http.StatusOK, values[1])
-			})
-		})
-	}
+			}
+			before := send("GET "+trip.read, "")
+			send("PUT "+trip.write, fmt.Sprintf(cmp.Or(trip.around, "{%s}"), objectIn(t, before, trip.field)))
+			after := send("GET "+trip.read, "")
+			if volatile.ReplaceAllString(after, "") != volatile.ReplaceAllString(before, "") {
+				t.Errorf("%s has changed %s from\n%s to\n%s", trip.write, trip.read, before, after)
+			}
+		}
+		c.expectResponse(server, "PUT /v1/txn", `[{"KV": {"Verb": "cas", "Key": "deleted", "ModifyIndex": 5}}]`, http.StatusBadRequest, "no Index")
+		c.expectResponse(server, "GET /v1/acl/auth-method/m", "", http.StatusOK, `"31m20s"`)
+		c.expectResponse(server, "GET /v1/acl/auth-methods", "", http.StatusOK, `"31m20s"`)
+		c.expectResponse(server, "GET /v1/health/service/db?filter=Service.Meta+is+empty", "", http.StatusOK, `"Meta":null`)
+	})
 }

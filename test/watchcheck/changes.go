@@ -86,7 +86,7 @@ var changes = []change{
 	attempt("DELETE /v1/acl/policy/$sparepolicy", ""),
 	attempt("DELETE /v1/acl/role/$sparerole", ""),
 	attempt("DELETE /v1/acl/token/$sparetoken", ""),
-	{name: settingChange, apply: write("PUT /v1/operator/settings", `{"settings": {"acl.exact_rules": "<true|false>"}}`).apply},
+	{name: settingChange, apply: write("PUT /v1/operator/settings", `{"settings": {"acl.enable_key_list_policy": "<true|false>"}}`).apply},
 	write("PUT /v1/acl/auth-method/@", methodBody),
 	write("PUT /v1/acl/binding-rule/$rule", ruleBody),
 	{name: restoreChange, apply: (*checker).restore},

@@ -24,7 +24,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // accepting is a datacenter that accepts every request.
@@ -101,7 +100,6 @@ func TestEveryAdministrativeRouteIsAudited(t *testing.T) {
 
 func TestAuditDetails(t *testing.T) {
 	g, lines := audited(t)
-	g.set(kv.SettingExactRules, false) // so that a token may delete itself
 	lines()
 	logged := func(want ...string) {
 		t.Helper()
@@ -123,7 +121,8 @@ func TestAuditDetails(t *testing.T) {
 	token := create()
 	g.do("PUT /v1/acl/token/"+token.AccessorID+"/clone", "{}")
 	logged("action", "acl.token.clone")
-	g.call("DELETE /v1/acl/token/"+token.AccessorID, token.SecretID, "")
+	other := create()
+	g.call("DELETE /v1/acl/token/"+other.AccessorID, token.SecretID, "")
 	logged("action", "acl.token.delete", "by", token.AccessorID, "result", "success")
 
 	g.do("PUT /v1/operator/level?dc=west", "")

@@ -53,76 +53,75 @@ func rules(short string) string {
 	return b.String()
 }
 
-// TestDecisions has the decisions that depend on a setting. test/consul compares them with Consul's.
+// TestDecisions has the decisions that are easy to get wrong, with and without the key list policy. test/consul compares them with Consul's.
 func TestDecisions(t *testing.T) {
 	const (
-		exact, list          = kv.SettingExactRules, kv.SettingKeyListPolicy
 		register, deregister = "PUT /v1/catalog/register", "PUT /v1/catalog/deregister"
 		txn, results         = "PUT /v1/txn", `"Results":[{`
-		lost, gained         = "lost", "gained" // the permission is lost or gained when the setting is enabled
+		lost                 = "lost" // the permission is lost when the key list policy is enabled
 		always, never        = "always", "never"
 	)
 	for _, tc := range []struct {
-		setting, policy string
-		manages         bool
-		rules           string
-		request, body   string
-		shows, want     string
+		policy        string
+		manages       bool
+		rules         string
+		request, body string
+		shows, want   string
 	}{
-		{exact, "deny", true, "key_prefix secret/ deny", "GET /v1/kv/secret/s", "", "", lost},
-		{exact, "allow", true, "key_prefix secret/ deny", "GET /v1/kv/?keys", "", "secret/s", lost},
-		{exact, "deny", true, "key_prefix secret/ deny", "DELETE /v1/kv/?recurse", "", "", lost},
-		{exact, "deny", true, "key_prefix secret/ read", txn, `[{"KV": {"Verb": "delete", "Key": "secret/s"}}]`, "", lost},
-		{exact, "deny", true, "key_prefix - read", "PUT /v1/kv/k", "", "", always},
-		{exact, "deny", true, "acl deny", "PUT /v1/acl/token", "{}", "", lost},
-		{exact, "deny", true, "acl deny", "GET /v1/acl/tokens", "", "", lost},
-		{exact, "deny", true, "acl read", "PUT /v1/acl/token", "{}", "", always},
+		{"deny", true, "key_prefix secret/ deny", "GET /v1/kv/secret/s", "", "", never},
+		{"allow", true, "key_prefix secret/ deny", "GET /v1/kv/?keys", "", "secret/s", never},
+		{"deny", true, "key_prefix secret/ deny", "DELETE /v1/kv/?recurse", "", "", never},
+		{"deny", true, "key_prefix secret/ read", txn, `[{"KV": {"Verb": "delete", "Key": "secret/s"}}]`, "", never},
+		{"deny", true, "key_prefix - read", "PUT /v1/kv/k", "", "", always},
+		{"deny", true, "acl deny", "PUT /v1/acl/token", "{}", "", never},
+		{"deny", true, "acl deny", "GET /v1/acl/tokens", "", "", never},
+		{"deny", true, "acl read", "PUT /v1/acl/token", "{}", "", always},
 
-		{exact, "deny", false, "service_prefix B write", "PUT /v1/agent/service/register", `{"Name": "billing"}`, "", lost},
-		{exact, "deny", false, "service_prefix B write", "PUT /v1/agent/service/register", `{"Name": "Billing"}`, "", always},
-		{exact, "allow", false, "service Vault write", "PUT /v1/agent/service/register", `{"Name": "vault"}`, "", always},
-		{exact, "allow", false, "service vault deny", "PUT /v1/agent/service/register", `{"Name": "Vault"}`, "", never},
-		{exact, "deny", false, "service_prefix - write, service vault read", "PUT /v1/agent/service/register", `{"Name": "Vault"}`, "", never},
-		{exact, "allow", false, "service_prefix v deny, service Vault write", "PUT /v1/agent/service/register", `{"Name": "vault"}`, "", lost},
-		{exact, "deny", false, "service web read, node DB read", "GET /v1/health/service/web", "", "web1", lost},
-		{exact, "deny", false, "service Web read, node DB read", "GET /v1/health/service/web", "", "web1", always},
-		{exact, "deny", false, "service Web read, node db read", "GET /v1/catalog/node/db", "", "web1", lost},
-		{exact, "deny", false, "service Web read, node DB read", "GET /v1/catalog/node/db", "", "web1", always},
-		{exact, "deny", false, "node db read", txn, `[{"Node": {"Verb": "get", "Node": {"Node": "db"}}}]`, results, lost},
-		{exact, "deny", false, "node DB read", txn, `[{"Node": {"Verb": "get", "Node": {"Node": "db"}}}]`, results, always},
-		{exact, "deny", false, "node New write", register, `{"Node": "New", "Address": "10.0.0.2", "Check": {"Name": "c"}}`, "", always},
-		{exact, "deny", false, "node new write", register, `{"Node": "New", "Address": "10.0.0.2"}`, "", lost},
-		{exact, "deny", false, "node DB write", deregister, `{"Node": "DB"}`, "", always},
-		{exact, "deny", false, "node DB write", deregister, `{"Node": "db"}`, "", lost},
-		{exact, "deny", false, "node db write", deregister, `{"Node": "db"}`, "", lost},
-		{exact, "deny", false, "node Gone write", deregister, `{"Node": "Gone"}`, "", always},
-		{exact, "deny", false, "query Near write", "DELETE /v1/query/$NAMED", "", "", always},
-		{exact, "deny", false, "query near write", "DELETE /v1/query/$NAMED", "", "", lost},
-		{exact, "deny", false, "query new write", "POST /v1/query", `{"Name": "New", "Service": {"Service": "a"}}`, "", lost},
-		{exact, "deny", false, "query Near read", "GET /v1/query", "", "$NAMED", always},
+		{"deny", false, "service_prefix B write", "PUT /v1/agent/service/register", `{"Name": "billing"}`, "", never},
+		{"deny", false, "service_prefix B write", "PUT /v1/agent/service/register", `{"Name": "Billing"}`, "", always},
+		{"allow", false, "service Vault write", "PUT /v1/agent/service/register", `{"Name": "vault"}`, "", always},
+		{"allow", false, "service vault deny", "PUT /v1/agent/service/register", `{"Name": "Vault"}`, "", never},
+		{"deny", false, "service_prefix - write, service vault read", "PUT /v1/agent/service/register", `{"Name": "Vault"}`, "", never},
+		{"allow", false, "service_prefix v deny, service Vault write", "PUT /v1/agent/service/register", `{"Name": "vault"}`, "", never},
+		{"deny", false, "service web read, node DB read", "GET /v1/health/service/web", "", "web1", never},
+		{"deny", false, "service Web read, node DB read", "GET /v1/health/service/web", "", "web1", always},
+		{"deny", false, "service Web read, node db read", "GET /v1/catalog/node/db", "", "web1", never},
+		{"deny", false, "service Web read, node DB read", "GET /v1/catalog/node/db", "", "web1", always},
+		{"deny", false, "node db read", txn, `[{"Node": {"Verb": "get", "Node": {"Node": "db"}}}]`, results, never},
+		{"deny", false, "node DB read", txn, `[{"Node": {"Verb": "get", "Node": {"Node": "db"}}}]`, results, always},
+		{"deny", false, "node New write", register, `{"Node": "New", "Address": "10.0.0.2", "Check": {"Name": "c"}}`, "", always},
+		{"deny", false, "node new write", register, `{"Node": "New", "Address": "10.0.0.2"}`, "", never},
+		{"deny", false, "node DB write", deregister, `{"Node": "DB"}`, "", always},
+		{"deny", false, "node DB write", deregister, `{"Node": "db"}`, "", never},
+		{"deny", false, "node db write", deregister, `{"Node": "db"}`, "", never},
+		{"deny", false, "node Gone write", deregister, `{"Node": "Gone"}`, "", always},
+		{"deny", false, "query Near write", "DELETE /v1/query/$NAMED", "", "", always},
+		{"deny", false, "query near write", "DELETE /v1/query/$NAMED", "", "", never},
+		{"deny", false, "query new write", "POST /v1/query", `{"Name": "New", "Service": {"Service": "a"}}`, "", never},
+		{"deny", false, "query Near read", "GET /v1/query", "", "$NAMED", always},
 
-		{exact, "deny", false, "service_prefix - read", "GET /v1/catalog/services", "", "Web", lost},
-		{exact, "deny", false, "service_prefix - read, node DB read", "GET /v1/catalog/services", "", "Web", always},
-		{exact, "allow", false, "query_prefix - write", "GET /v1/query", "", "$UNNAMED", lost},
-		{exact, "allow", false, "query_prefix - write", "GET /v1/query/$UNNAMED/explain", "", "$UNNAMED", lost},
-		{exact, "deny", false, "operator read", "GET /v1/query/$UNNAMED", "", "$UNNAMED", always},
-		{exact, "deny", false, "acl write", "GET /v1/query", "", "$UNNAMED", gained},
+		{"deny", false, "service_prefix - read", "GET /v1/catalog/services", "", "Web", never},
+		{"deny", false, "service_prefix - read, node DB read", "GET /v1/catalog/services", "", "Web", always},
+		{"allow", false, "query_prefix - write", "GET /v1/query", "", "$UNNAMED", never},
+		{"allow", false, "query_prefix - write", "GET /v1/query/$UNNAMED/explain", "", "$UNNAMED", never},
+		{"deny", false, "operator read", "GET /v1/query/$UNNAMED", "", "$UNNAMED", always},
+		{"deny", false, "acl write", "GET /v1/query", "", "$UNNAMED", always},
 
-		{exact, "deny", false, "key_prefix - read", txn, `[{"KV": {"Verb": "check-not-exists", "Key": "k"}}]`, "", lost},
-		{exact, "deny", false, "node DB write", txn, `[{"Service": {"Verb": "delete", "Node": "DB", "Service": {"ID": "web1", "Service": "Web"}}}]`, "", lost},
-		{exact, "deny", false, "node DB write", deregister, `{"Node": "DB", "ServiceID": "web1"}`, "", always},
-		{exact, "deny", false, "service Web write", deregister, `{"Node": "DB", "ServiceID": "web1"}`, "", always},
-		{exact, "deny", false, "service Web write", deregister, `{"Node": "DB", "ServiceID": "Web"}`, "", lost},
+		{"deny", false, "key_prefix - read", txn, `[{"KV": {"Verb": "check-not-exists", "Key": "k"}}]`, "", never},
+		{"deny", false, "node DB write", txn, `[{"Service": {"Verb": "delete", "Node": "DB", "Service": {"ID": "web1", "Service": "Web"}}}]`, "", never},
+		{"deny", false, "node DB write", deregister, `{"Node": "DB", "ServiceID": "web1"}`, "", always},
+		{"deny", false, "service Web write", deregister, `{"Node": "DB", "ServiceID": "web1"}`, "", always},
+		{"deny", false, "service Web write", deregister, `{"Node": "DB", "ServiceID": "Web"}`, "", never},
 
-		{list, "deny", false, "key_prefix secret/ read", "GET /v1/kv/secret/?recurse", "", "secret/s", lost},
-		{list, "allow", false, "key_prefix secret/ read", "GET /v1/kv/secret/?keys&stale", "", "secret/s", lost},
-		{list, "deny", false, "key_prefix secret/ read", "GET /v1/kv/secret/s", "", "", always},
-		{list, "deny", false, "key_prefix secret/ list", "GET /v1/kv/secret/?recurse", "", "secret/s", always},
-		{list, "deny", false, "key_prefix secret/ write", "GET /v1/kv/?keys", "", "secret/s", lost},
-		{list, "deny", false, "key_prefix - list, key secret/s read", "GET /v1/kv/?keys", "", "secret/s", always},
-		{list, "deny", false, "key_prefix - list, key secret/s deny", "GET /v1/kv/?keys", "", "secret/s", never},
-		{list, "deny", true, "key_prefix secret/ read", "GET /v1/kv/secret/?keys", "", "secret/s", lost},
-		{list, "deny", false, "key_prefix secret/ read", txn, `[{"KV": {"Verb": "get-tree", "Key": "secret/"}}]`, "secret/s", always},
+		{"deny", false, "key_prefix secret/ read", "GET /v1/kv/secret/?recurse", "", "secret/s", lost},
+		{"allow", false, "key_prefix secret/ read", "GET /v1/kv/secret/?keys&stale", "", "secret/s", lost},
+		{"deny", false, "key_prefix secret/ read", "GET /v1/kv/secret/s", "", "", always},
+		{"deny", false, "key_prefix secret/ list", "GET /v1/kv/secret/?recurse", "", "secret/s", always},
+		{"deny", false, "key_prefix secret/ write", "GET /v1/kv/?keys", "", "secret/s", lost},
+		{"deny", false, "key_prefix - list, key secret/s read", "GET /v1/kv/?keys", "", "secret/s", always},
+		{"deny", false, "key_prefix - list, key secret/s deny", "GET /v1/kv/?keys", "", "secret/s", never},
+		{"deny", true, "key_prefix secret/ read", "GET /v1/kv/secret/?keys", "", "secret/s", lost},
+		{"deny", false, "key_prefix secret/ read", txn, `[{"KV": {"Verb": "get-tree", "Key": "secret/"}}]`, "secret/s", always},
 	} {
 		for _, enabled := range []bool{false, true} {
 			g := startGuarded(t, tc.policy)
@@ -135,45 +134,37 @@ func TestDecisions(t *testing.T) {
 			if tc.manages {
 				token = g.manager(rules(tc.rules))
 			}
-			g.set(tc.setting, !enabled)
+			g.set(kv.SettingKeyListPolicy, !enabled)
 			g.call("GET /v1/kv/k", token, "") // caches the identity
-			g.set(tc.setting, enabled)
+			g.set(kv.SettingKeyListPolicy, enabled)
 
 			status, body := g.call(ids.Replace(tc.request), token, tc.body)
 			got := status == http.StatusOK && strings.Contains(body, ids.Replace(tc.shows))
-			if want := tc.want == always || tc.want == lost && !enabled || tc.want == gained && enabled; got != want {
+			if want := tc.want == always || tc.want == lost && !enabled; got != want {
 				t.Errorf("%s = %t, default %s, %s: %s %s: allowed %t, want %t: %d %.200s",
-					tc.setting, enabled, tc.policy, tc.rules, tc.request, tc.body, got, want, status, body)
+					kv.SettingKeyListPolicy, enabled, tc.policy, tc.rules, tc.request, tc.body, got, want, status, body)
 			}
 		}
 	}
 }
 
 func TestSettingEndsBlockingQueries(t *testing.T) {
-	for _, tc := range []struct {
-		setting, request string
-		anonymous        bool
-		status           int
-	}{
-		{kv.SettingKeyListPolicy, "GET /v1/kv/app/?keys&index=1000", false, http.StatusForbidden},
-		{kv.SettingKeyListPolicy, "GET /v1/kv/app/?keys&index=1000", true, http.StatusForbidden},
-		{kv.SettingExactRules, "GET /v1/catalog/services?index=1000", false, http.StatusOK},
-	} {
+	const request = "GET /v1/kv/app/?keys&index=1000"
+	for _, anonymous := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			g := startGuarded(t, "deny")
-			g.set(tc.setting, false)
+			g.set(kv.SettingKeyListPolicy, false)
 			g.do("PUT /v1/kv/app/hidden", "x")
-			g.do("PUT /v1/catalog/register", `{"Node": "db", "Address": "10.0.0.1", "Service": {"Service": "hidden"}}`)
-			token := g.token("p", rules("key_prefix app/ read, service_prefix - read"))
-			if tc.anonymous {
+			token := g.token("p", rules("key_prefix app/ read"))
+			if anonymous {
 				token = ""
 				g.do("PUT /v1/acl/token/"+acl.AnonymousID, `{"Policies": [{"Name": "p"}]}`)
 			}
-			time.AfterFunc(time.Minute, func() { g.set(tc.setting, true) })
+			time.AfterFunc(time.Minute, func() { g.set(kv.SettingKeyListPolicy, true) })
 			start := time.Now()
-			status, body := g.call(tc.request, token, "")
-			if late := time.Since(start) - time.Minute; status != tc.status || strings.Contains(body, "hidden") || late < 0 || late > revocation.Interval {
-				t.Errorf("%s: %d %s, %v after %s was enabled", tc.request, status, body, late, tc.setting)
+			status, body := g.call(request, token, "")
+			if late := time.Since(start) - time.Minute; status != http.StatusForbidden || strings.Contains(body, "hidden") || late < 0 || late > revocation.Interval {
+				t.Errorf("%d %s, %v after the key list policy was enabled", status, body, late)
 			}
 		})
 	}
@@ -183,15 +174,15 @@ func TestSettingEndsBlockingQueries(t *testing.T) {
 func TestExpandedTokenCarriesExactRules(t *testing.T) {
 	g := startGuarded(t, "deny")
 	token := g.manager(rules("service vault deny"))
-	for _, exact := range []bool{true, false} {
-		g.set(kv.SettingExactRules, exact)
-		_, body := g.call("GET /v1/acl/token/self?expanded", token, "")
-		var expanded acl.ExpandedToken
-		if err := json.Unmarshal([]byte(body), &expanded); err != nil {
-			t.Fatal(err)
-		}
-		if id := expanded.Identity(); id.May(acl.Service, "vault", acl.Write) == exact || !id.May(acl.Service, "web", acl.Write) {
-			t.Errorf("exact rules %t: wrong decision from %s", exact, body)
-		}
+	_, body := g.call("GET /v1/acl/token/self?expanded", token, "")
+	var expanded acl.ExpandedToken
+	if err := json.Unmarshal([]byte(body), &expanded); err != nil {
+		t.Fatal(err)
+	}
+	if id := expanded.Identity(); id.May(acl.Service, "vault", acl.Write) || !id.May(acl.Service, "web", acl.Write) {
+		t.Errorf("wrong decision from %s", body)
+	}
+	if !strings.Contains(body, `"ExactRules":true`) {
+		t.Errorf("a client node of the previous release would evaluate the rules leniently: %s", body)
 	}
 }

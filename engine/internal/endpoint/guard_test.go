@@ -160,11 +160,11 @@ func TestRegistrationIsAuthorizedAtomically(t *testing.T) {
 		{register, entry("b-db"), "b-other", http.StatusOK, "b-db"},
 	} {
 		g := startGuarded(t, "deny")
-		if tc.request != register { // with exact rules, the deletion of an unknown service is refused
-			g.set(kv.SettingExactRules, false)
-		}
 		b := g.token("b", `service_prefix "b-" { policy = "write" }`)
 		g.do(register, `{"Node": "host", "Address": "10.0.0.1"}`)
+		if tc.request != register { // the deletion of an unknown service is refused
+			g.do(register, entry("b-db"))
+		}
 		slow := *g
 		slow.Handler = endpointtest.Handler(&overtaken{g.access.Memory, func() { g.do(register, entry(tc.concurrent)) }}, wiring.Config{Access: g.access})
 		slow.expect(tc.request, b, tc.body, tc.status, "")

@@ -170,6 +170,9 @@ func (u unsharedRead) response(endpoint, name string) any {
 		})
 		for i, e := range all {
 			all[i].Service.Proxy, all[i].Service.Connect, all[i].Checks = []byte("{}"), []byte("{}"), append([]api.HealthCheck{}, e.Checks...)
+			if len(e.Service.Meta) == 0 {
+				all[i].Service.Meta = nil
+			}
 		}
 		return selected(u, all, func(e *api.ServiceEntry) string { return e.Node.Node })
 	case "health/checks/":
@@ -303,7 +306,6 @@ func TestSharedResponsesEqualUnshared(t *testing.T) {
 			}
 			return res
 		}
-		apply("default", kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingExactRules: new(fmt.Sprint(seed%2 == 0))}})
 		apply("p2", kv.Command{Op: kv.OpLevel, Index: kv.LatestLevel()})
 		tokens := []string{g.first}
 		for i := range 8 {

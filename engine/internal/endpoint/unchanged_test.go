@@ -18,89 +18,83 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/endpointtest"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // TestNoSuccessWithoutChange sends requests that ask for something that would not happen.
 func TestNoSuccessWithoutChange(t *testing.T) {
 	const unknown = "7d0b5bb4-0000-4000-8000-000000000000"
 	soon := time.Now().Add(time.Hour).Format(time.RFC3339)
-	for _, exact := range []bool{true, false} {
-		g := startGuarded(t, "deny")
-		g.set(kv.SettingExactRules, exact)
-		g.do("PUT /v1/catalog/register", `{"Node": "db", "Address": "10.0.0.1", "Service": {"Service": "web"}}`)
-		g.do("PUT /v1/acl/policy", `{"Name": "p"}`)
-		g.do("PUT /v1/acl/role", `{"Name": "r"}`)
-		token, local := g.made("PUT /v1/acl/token", g.first, "{}"), g.made("PUT /v1/acl/token", g.first, `{"Local": true}`)
-		path, self := "/v1/acl/token/"+token.AccessorID, g.made("GET /v1/acl/token/self", g.first, "")
-		ifExact := func(status int) int { return map[bool]int{true: status, false: http.StatusOK}[exact] }
-		for _, tc := range []struct {
-			request, body string
-			status        int
-		}{
-			{"PUT /v1/acl/token", `{"ExpirationTL": "1h"}`, 400},
-			{"PUT /v1/acl/token", `{"Policies": [{"Name": "p", "Datacenters": ["dc2"]}]}`, 400},
-			{"PUT /v1/acl/token", `{"Rules": "acl = \"deny\""}`, 400},
-			{"PUT /v1/acl/token", `{"Partition": "team"}`, 400},
-			{"PUT /v1/acl/token", `{} {"ExpirationTTL": "1h"}`, 400},
-			{"PUT " + path, `{"ExpirationTime": "` + soon + `"}`, 400},
-			{"PUT " + path, `{"ExpirationTTL": "1h"}`, 400},
-			{"PUT " + path, `{"Local": true}`, 400},
-			{"PUT /v1/acl/token/" + local.AccessorID, `{"Local": false}`, ifExact(400)},
-			{"PUT /v1/acl/token/" + acl.AnonymousID, `{"SecretID": "` + unknown + `"}`, 400},
-			{"PUT " + path + "/clone", `{"ExpirationTime": "` + soon + `"}`, 400},
-			{"PUT " + path + "/clone", `{"Policies": [{"Name": "p"}]}`, 400},
-			{"DELETE " + path + "/clone", "", 404},
-			{"DELETE /v1/acl/token/" + token.SecretID, "", 400},
-			{"DELETE /v1/acl/token/" + self.AccessorID, "", 403},
-			{"DELETE /v1/acl/token/" + strings.ToUpper(self.AccessorID), "", 403},
-			{"DELETE /v1/acl/token/" + unknown, "", ifExact(404)},
-			{"DELETE /v1/acl/policy/" + unknown, "", ifExact(404)},
-			{"DELETE /v1/acl/role/" + unknown, "", ifExact(404)},
-			{"DELETE /v1/acl/binding-rule/" + unknown, "", ifExact(404)},
-			{"DELETE /v1/acl/auth-method/m", "", ifExact(404)},
-			{"DELETE /v1/acl/policy/p", "", 404},
-			{"DELETE /v1/acl/role/r", "", 404},
-			{"PUT /v1/acl/policy", `{"Name": "new", "Rule": "acl = \"deny\""}`, 400},
-			{"PUT /v1/acl/policy", `{"Name": "new", "Namespace": "team"}`, 400},
-			{"PUT /v1/acl/role", `{"Name": "new", "Policy": [{"Name": "p"}]}`, 400},
-			{"PUT /v1/acl/bootstrap", `{"Secret": "` + unknown + `"}`, 400},
-			{"POST /v1/acl/login", `{"AuthMethod": "m", "Metadata": {}}`, 400},
-			{"PUT /v1/agent/token/default", `{"Secret": "x"}`, 400},
-			{"PUT /v1/agent/check/update/c", `{"State": "passing"}`, 400},
-			{"PUT /v1/session/create", `{"Node": "db", "NodeChecks": [], "Namespace": "team"}`, 501},
-			{"PUT /v1/session/create", `{"Node": "db", "NodeChecks": [], "Checks": ["missing"]}`, 500},
-			{"PUT /v1/catalog/deregister", `{"Node": "db", "Service": "web"}`, 400},
-			{"PUT /v1/catalog/deregister", `{"Node": "db", "PeerName": "other"}`, 501},
-			{"PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "k", "Val": "eA=="}}]`, ifExact(400)},
-			{"PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "k", "Namespace": "team"}}]`, 501},
-			{"PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "k"}, "Node": {"Verb": "delete", "Node": {"Node": "db"}}}]`, 400},
-			{"POST /v1/query", `{"Name": "q", "Service": {"Service": "web", "Passing": true}}`, ifExact(400)},
-			{"DELETE /v1/operator/raft/peer?id=" + unknown, "", ifExact(500)},
-		} {
-			g.expect(tc.request, g.first, tc.body, tc.status, "")
-		}
-		g.expect("GET /v1/catalog/node/db", g.first, "", http.StatusOK, "web")
-
-		// A token may be written back as it was read, and IDs have no case.
-		expiring := g.made("PUT /v1/acl/token", g.first, `{"ExpirationTTL": "1h", "Local": true, "Policies": [{"Name": "p"}]}`)
-		path = "/v1/acl/token/" + expiring.AccessorID
-		g.do("PUT "+path, g.do("GET "+path, ""))
-		g.do("PUT "+path+"/clone", g.do("GET "+path, ""))
-		g.expect("PUT "+path, g.first, "{}", http.StatusOK, `"Local":true`)
-		policy := g.create("PUT /v1/acl/policy", `{"Name": "upper"}`)
-		g.do("DELETE /v1/acl/policy/"+strings.ToUpper(policy), "")
-		g.expect("GET /v1/acl/policy/"+policy, g.first, "", http.StatusNotFound, "")
-
-		second := g.made("PUT /v1/acl/token", g.first, `{"Policies": [{"Name": "global-management"}]}`)
-		g.expect("DELETE /v1/acl/token/"+second.AccessorID, second.SecretID, "", ifExact(403), "")
+	g := startGuarded(t, "deny")
+	g.do("PUT /v1/catalog/register", `{"Node": "db", "Address": "10.0.0.1", "Service": {"Service": "web"}}`)
+	g.do("PUT /v1/acl/policy", `{"Name": "p"}`)
+	g.do("PUT /v1/acl/role", `{"Name": "r"}`)
+	token, local := g.made("PUT /v1/acl/token", g.first, "{}"), g.made("PUT /v1/acl/token", g.first, `{"Local": true}`)
+	path, self := "/v1/acl/token/"+token.AccessorID, g.made("GET /v1/acl/token/self", g.first, "")
+	for _, tc := range []struct {
+		request, body string
+		status        int
+	}{
+		{"PUT /v1/acl/token", `{"ExpirationTL": "1h"}`, 400},
+		{"PUT /v1/acl/token", `{"Policies": [{"Name": "p", "Datacenters": ["dc2"]}]}`, 400},
+		{"PUT /v1/acl/token", `{"Rules": "acl = \"deny\""}`, 400},
+		{"PUT /v1/acl/token", `{"Partition": "team"}`, 400},
+		{"PUT /v1/acl/token", `{} {"ExpirationTTL": "1h"}`, 400},
+		{"PUT " + path, `{"ExpirationTime": "` + soon + `"}`, 400},
+		{"PUT " + path, `{"ExpirationTTL": "1h"}`, 400},
+		{"PUT " + path, `{"Local": true}`, 400},
+		{"PUT /v1/acl/token/" + local.AccessorID, `{"Local": false}`, 400},
+		{"PUT /v1/acl/token/" + acl.AnonymousID, `{"SecretID": "` + unknown + `"}`, 400},
+		{"PUT " + path + "/clone", `{"ExpirationTime": "` + soon + `"}`, 400},
+		{"PUT " + path + "/clone", `{"Policies": [{"Name": "p"}]}`, 400},
+		{"DELETE " + path + "/clone", "", 404},
+		{"DELETE /v1/acl/token/" + token.SecretID, "", 400},
+		{"DELETE /v1/acl/token/" + self.AccessorID, "", 403},
+		{"DELETE /v1/acl/token/" + strings.ToUpper(self.AccessorID), "", 403},
+		{"DELETE /v1/acl/token/" + unknown, "", 404},
+		{"DELETE /v1/acl/policy/" + unknown, "", 404},
+		{"DELETE /v1/acl/role/" + unknown, "", 404},
+		{"DELETE /v1/acl/binding-rule/" + unknown, "", 404},
+		{"DELETE /v1/acl/auth-method/m", "", 404},
+		{"DELETE /v1/acl/policy/p", "", 404},
+		{"DELETE /v1/acl/role/r", "", 404},
+		{"PUT /v1/acl/policy", `{"Name": "new", "Rule": "acl = \"deny\""}`, 400},
+		{"PUT /v1/acl/policy", `{"Name": "new", "Namespace": "team"}`, 400},
+		{"PUT /v1/acl/role", `{"Name": "new", "Policy": [{"Name": "p"}]}`, 400},
+		{"PUT /v1/acl/bootstrap", `{"Secret": "` + unknown + `"}`, 400},
+		{"POST /v1/acl/login", `{"AuthMethod": "m", "Metadata": {}}`, 400},
+		{"PUT /v1/agent/token/default", `{"Secret": "x"}`, 400},
+		{"PUT /v1/agent/check/update/c", `{"State": "passing"}`, 400},
+		{"PUT /v1/session/create", `{"Node": "db", "NodeChecks": [], "Namespace": "team"}`, 501},
+		{"PUT /v1/session/create", `{"Node": "db", "NodeChecks": [], "Checks": ["missing"]}`, 500},
+		{"PUT /v1/catalog/deregister", `{"Node": "db", "Service": "web"}`, 400},
+		{"PUT /v1/catalog/deregister", `{"Node": "db", "PeerName": "other"}`, 501},
+		{"PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "k", "Val": "eA=="}}]`, 400},
+		{"PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "k", "Namespace": "team"}}]`, 501},
+		{"PUT /v1/txn", `[{"KV": {"Verb": "set", "Key": "k"}, "Node": {"Verb": "delete", "Node": {"Node": "db"}}}]`, 400},
+		{"POST /v1/query", `{"Name": "q", "Service": {"Service": "web", "Passing": true}}`, 400},
+		{"DELETE /v1/operator/raft/peer?id=" + unknown, "", 500},
+	} {
+		g.expect(tc.request, g.first, tc.body, tc.status, "")
 	}
+	g.expect("GET /v1/catalog/node/db", g.first, "", http.StatusOK, "web")
+
+	// A token may be written back as it was read, and IDs have no case.
+	expiring := g.made("PUT /v1/acl/token", g.first, `{"ExpirationTTL": "1h", "Local": true, "Policies": [{"Name": "p"}]}`)
+	path = "/v1/acl/token/" + expiring.AccessorID
+	g.do("PUT "+path, g.do("GET "+path, ""))
+	g.do("PUT "+path+"/clone", g.do("GET "+path, ""))
+	g.expect("PUT "+path, g.first, "{}", http.StatusOK, `"Local":true`)
+	policy := g.create("PUT /v1/acl/policy", `{"Name": "upper"}`)
+	g.do("DELETE /v1/acl/policy/"+strings.ToUpper(policy), "")
+	g.expect("GET /v1/acl/policy/"+policy, g.first, "", http.StatusNotFound, "")
+
+	second := g.made("PUT /v1/acl/token", g.first, `{"Policies": [{"Name": "global-management"}]}`)
+	g.expect("DELETE /v1/acl/token/"+second.AccessorID, second.SecretID, "", 403, "")
 }
 
-// Earlier releases accepted these requests, and a refusal would cost an application its lock or its health.
+// A refusal of these requests would cost an application its lock or its health.
 func TestUnknownFieldsOfSessionsAndHeartbeats(t *testing.T) {
 	g := startGuarded(t, "deny")
-	g.set(kv.SettingExactRules, true)
 	g.do("PUT /v1/catalog/register", `{"Node": "db", "Address": "10.0.0.1"}`)
 	session := g.create("PUT /v1/session/create", `{"node": "db", "nodechecks": [], "ttl": "30s", "dc": "dc1"}`)
 	g.expect("GET /v1/session/info/"+session, g.first, "", http.StatusOK, `"TTL":"30s"`)
@@ -113,7 +107,6 @@ func TestUnknownFieldsOfSessionsAndHeartbeats(t *testing.T) {
 // the token that the request itself carries until Authorize adds the owner token.
 func TestClientDeletions(t *testing.T) {
 	g := startGuarded(t, "deny")
-	g.set(kv.SettingExactRules, true)
 	server := httptest.NewServer(g.Handler)
 	defer server.Close()
 	own := g.made("PUT /v1/acl/token", g.first, `{"Policies": [{"Name": "global-management"}]}`)

@@ -18,9 +18,7 @@ func confirmErasure(ctx context.Context, t *command.Target, approval *command.Ap
 	const final = " This is final: those changes can then not be undone."
 	var effects []string
 	switch prefix, excludes := strings.CutPrefix(name, settings.HistoryExclude); {
-	case name == settings.History && value == nil:
-		effects = []string{"In an upgraded cluster, the default disables and erases the history of all keys." + final}
-	case name == settings.History && *value == "false":
+	case name == settings.History && value != nil && *value == "false":
 		effects = []string{"This erases the history of all keys." + final}
 	case excludes && value != nil && *value == "true":
 		effects = []string{fmt.Sprintf("This erases the history of the keys with the prefix %q.", prefix) + final}

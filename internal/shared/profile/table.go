@@ -12,7 +12,6 @@ const (
 	ReportsWeaknesses
 	AnnouncesStart
 	ConsulMetrics
-	ConsulValues
 	Federation
 	ConsulVariables
 	ConsulFlags
@@ -47,10 +46,6 @@ var Table = [traits]Row{
 	},
 	AnnouncesStart: {"A started engine", "Logs its addresses", "Also logs `Consul agent running!`, which test libraries wait for"},
 	ConsulMetrics:  {"Metrics", "Holdfast's, without a prefix", "Also [Consul's key metrics](metrics.md#under-the-name-consul), with its prefix and quantiles"},
-	ConsulValues: {
-		"Values in responses of the API", "`MaxTokenTTL` keeps its spelling, and a service without metadata has the `Meta` `{}`",
-		"`168h` becomes `168h0m0s`, and that `Meta` is `null` in `/v1/health/service`",
-	},
 	Federation: {
 		"`retry_join_wan` and the other keys for federation", "Are logged as ignored",
 		"[Connect datacenters](configuration.md#joining-datacenters). What has no effect, such as the replication of tokens, is a problem in a server's status",

@@ -6,7 +6,6 @@
 package settings
 
 import (
-	"slices"
 	"strconv"
 	"time"
 
@@ -33,13 +32,12 @@ const (
 	ACL = ACLPrefix + "enabled"
 	// ACLDefault is the policy for requests that no rule matches: "allow" or "deny".
 	ACLDefault = ACLPrefix + "default_policy"
-	// ExactRules is whether ACL rules are evaluated as Consul evaluates them. Earlier releases ignored letter case,
-	// and the deny rules of a token with the policy global-management.
+	// ExactRules can only be "true": ACL rules are always evaluated as Consul evaluates them.
 	ExactRules = ACLPrefix + "exact_rules"
 	// EnforceAgentTokens is whether servers require a token for the services and checks that a node registers.
 	EnforceAgentTokens = ACLPrefix + "enforce_agent_tokens"
-	// RestrictBootstrap is whether ACL bootstrap requires a server's owner token under default deny. It has no strict
-	// default, because an engine without a host agent has no such token. An apply sets it when it opens a new cluster.
+	// RestrictBootstrap is whether ACL bootstrap requires a server's owner token under default deny. It is false by
+	// default, because an engine without a host agent has no such token. An apply sets it to true.
 	RestrictBootstrap = ACLPrefix + "restrict_bootstrap"
 	// KeyListPolicy is whether listing keys requires the list permission.
 	KeyListPolicy = ACLPrefix + "enable_key_list_policy"
@@ -109,19 +107,21 @@ type Setting struct {
 	MinCount, MaxCount uint64
 	Choices            []string
 	Help               string
-	// Level is the lowest partition level at which the setting may be set, or 0 for any.
+	// Level is the lowest partition level at which the setting may be set, or 0 for any. A level up to formatlevel.Floor
+	// matters only for the replay of old log entries.
 	Level uint64
-	// Strict replaces Default in a cluster that was founded at Level or later. It is for a better value that could break
-	// the clients of an existing cluster. Risk describes what happens in such a cluster without it, and is empty if the status
-	// should not warn of that.
-	Strict, Risk string
-	// StrictLevel is the level that added Strict to the Choices of an older setting. It replaces Level for that value.
-	StrictLevel uint64
 }
 
-// ChoicesAt returns the Choices that a partition accepts at a level.
+// ChoicesAt returns the values that the state machine accepts at a level. A replay must accept and refuse exactly what the
+// release that wrote the log did, so they differ from Choices.
 func (s *Setting) ChoicesAt(level uint64) []string {
-	return slices.DeleteFunc(slices.Clone(s.Choices), func(choice string) bool { return choice == s.Strict && level < s.StrictLevel })
+	switch {
+	case s.Name == ExactRules: // releases up to 0.6.0 accepted both
+		return []string{"false", "true"}
+	case s.Name == MaxSyncExit && level < formatlevel.V15: // releases up to 0.4.0 lacked ExitIfBlocked
+		return []string{ExitAlways, ExitIfQuorum}
+	}
+	return s.Choices
 }
 
 // ValidCount reports whether a value is valid for a setting of KindCount.
@@ -161,28 +161,24 @@ var All = []Setting{
 		Name:    EnforceAgentTokens,
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
-		Default: func(bool) string { return "false" },
+		Default: func(bool) string { return "true" },
 		Help:    "whether servers require a token with `service:write` for the services that a node registers",
 		Level:   formatlevel.V9,
-		Strict:  "true",
-		Risk:    "any node can register as an instance of any service, whatever its tokens allow",
 	},
 	{
 		Name:    ExactRules,
 		Kind:    KindChoice,
-		Choices: []string{"false", "true"},
-		Default: func(bool) string { return "false" },
-		Help:    "whether rules are case-sensitive, deny rules apply beside `global-management`, and requests are checked as in Consul; the section \"Exact rules\" of the ACL reference lists all effects",
+		Choices: []string{"true"},
+		Default: func(bool) string { return "true" },
+		Help:    "has no effect: rules are always evaluated as in Consul",
 		Level:   formatlevel.V9,
-		Strict:  "true",
-		Risk:    "ACL rules ignore letter case, and tokens with global-management ignore their deny rules",
 	},
 	{
 		Name:    RestrictBootstrap,
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
 		Default: func(bool) string { return "false" },
-		Help:    "whether ACL bootstrap requires a server's owner token while the default policy is `deny`; true in clusters that Terraform or `holdfast cluster` creates",
+		Help:    "whether ACL bootstrap requires a server's owner token while the default policy is `deny`; Terraform and `holdfast cluster` set it to `true` if it is unset",
 		Level:   formatlevel.V9,
 	},
 	{
@@ -237,11 +233,9 @@ var All = []Setting{
 		Name:    RefuseLinkLocal,
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
-		Default: func(bool) string { return "false" },
+		Default: func(bool) string { return "true" },
 		Help:    "whether health checks that are registered through the API may not connect to link-local and cloud metadata addresses",
 		Level:   formatlevel.V9,
-		Strict:  "true",
-		Risk:    "a client that can register a health check can read the machine's metadata service",
 	},
 	{
 		Name:    HashInterval,
@@ -255,10 +249,9 @@ var All = []Setting{
 		Name:    History,
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
-		Default: func(bool) string { return "false" },
+		Default: func(bool) string { return "true" },
 		Help:    "whether earlier values and deletions of keys are kept for `holdfast kv history` and `holdfast kv restore`; `false` deletes them",
 		Level:   formatlevel.V14,
-		Strict:  "true",
 	},
 	{
 		Name:     HistoryMaxSize,
@@ -280,11 +273,9 @@ var All = []Setting{
 		Name:    KeepUnchangedIndex,
 		Kind:    KindChoice,
 		Choices: []string{"false", "true"},
-		Default: func(bool) string { return "false" },
+		Default: func(bool) string { return "true" },
 		Help:    "whether a key keeps its index, and its watchers keep waiting, if a write changes neither its value nor its flags",
 		Level:   formatlevel.V12,
-		Strict:  "true",
-		Risk:    "unlike in Consul, writing an unchanged value wakes the key's watchers and fails the check-and-set of other clients",
 	},
 	{
 		Name:    AutoRepair,
@@ -310,12 +301,9 @@ var All = []Setting{
 		Name:    MaxSyncExit,
 		Kind:    KindChoice,
 		Choices: []string{ExitAlways, ExitIfQuorum, ExitIfBlocked},
-		Default: func(bool) string { return ExitIfQuorum },
+		Default: func(bool) string { return ExitIfBlocked },
 		Help:    "when a stalled server exits after `storage.max_sync_duration`: always, if the others have a healthy quorum, or only if it also has no working side disk",
 		Level:   formatlevel.V8,
-
-		Strict:      ExitIfBlocked,
-		StrictLevel: formatlevel.V15,
 	},
 	{
 		Name:    ScrubInterval,

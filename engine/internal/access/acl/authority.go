@@ -130,7 +130,7 @@ func Decode[T any](o *kv.Object) T {
 func identityOf(t *api.ACLToken, policies []api.ACLPolicy, m Mode, merge func([]api.ACLPolicy) *Set) *Identity {
 	id := Manager(t.AccessorID)
 	manages := slices.ContainsFunc(policies, func(p api.ACLPolicy) bool { return p.ID == ManagementID })
-	if !manages || m.Exact && len(policies) > 1 {
+	if !manages || len(policies) > 1 {
 		id = NewIdentity(t.AccessorID, merge(policies).in(m), m.Allows)
 	}
 	id.Description = t.Description

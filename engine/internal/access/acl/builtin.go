@@ -65,11 +65,3 @@ func Manages(c kv.Catalog, t *api.ACLToken) bool {
 func HasManagement(policies []api.ACLLink) bool {
 	return slices.ContainsFunc(policies, func(l api.ACLLink) bool { return l.ID == ManagementID })
 }
-
-// ManagesAlone reports whether a token is a management token, and no other valid token is.
-func ManagesAlone(c kv.Catalog, t *api.ACLToken) bool {
-	return Manages(c, t) && !slices.ContainsFunc(c.Objects(kv.ACL, TokenPrefix), func(o kv.Object) bool {
-		other := Decode[api.ACLToken](&o)
-		return other.AccessorID != t.AccessorID && Manages(c, &other) && (other.ExpirationTime == nil || time.Now().Before(*other.ExpirationTime))
-	})
-}

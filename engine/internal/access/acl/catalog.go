@@ -87,7 +87,7 @@ func (v ReadableCatalog) NodeBelow(domain string) (api.Node, bool) {
 // ServicesAt returns the service's name for each instance with an address of its own. It hides the same ones as Services.
 func (v ReadableCatalog) ServicesAt(address netip.Addr) (found []string) {
 	for node, service := range v.All.ServicesAt(address) {
-		if v.seesService(service.Name()) && (!v.ID.Mode().Exact || v.seesNode(node.Name())) {
+		if v.seesService(service.Name()) && v.seesNode(node.Name()) {
 			found = append(found, service.Name())
 		}
 	}
@@ -105,7 +105,7 @@ func NodeName(c kv.Catalog, name string) string {
 
 // seesRegistered is seesNode for a name in any spelling.
 func (v ReadableCatalog) seesRegistered(node string) bool {
-	if v.ID.Mode().Exact && !v.ID.MayAll(Node, "", Read) {
+	if !v.ID.MayAll(Node, "", Read) {
 		node = NodeName(v.All, node)
 	}
 	return v.seesNode(node)
@@ -117,9 +117,9 @@ func (v ReadableCatalog) ServicesOf(node string) []api.NodeService {
 	return Visible(v.All.ServicesOf(node), v.Hidden, func(s *api.NodeService) bool { return seen && v.seesService(s.Service) })
 }
 
-// Services calls fn for every visible service. With Mode.Exact, its node must be visible too.
+// Services calls fn for every visible service of a visible node.
 func (v ReadableCatalog) Services(fn func(node string, s *api.NodeService)) {
-	byNode := v.ID.Mode().Exact && !v.ID.MayAll(Node, "", Read)
+	byNode := !v.ID.MayAll(Node, "", Read)
 	last, seen := "", !byNode
 	v.All.Services(func(node string, s *api.NodeService) {
 		if byNode && node != last {
@@ -154,21 +154,17 @@ func QueryName(o *kv.Object) (name string, ruled bool) {
 	return Decode[struct{ Name string }](o).Name, o.Alias != ""
 }
 
-// seesAllQueries reports whether the identity sees every prepared query, whatever its query rules are.
-func (v ReadableCatalog) seesAllQueries() bool {
-	return v.ID == nil || v.ID.Mode().Exact && v.ID.May(ACL, "", Write)
-}
-
-// ListsUnnamedQueries reports whether prepared queries without a name may be listed and explained.
-func (v ReadableCatalog) ListsUnnamedQueries() bool {
-	return v.seesAllQueries() || !v.ID.Mode().Exact && v.ID.MayAll(Query, "", Read)
+// SeesAllQueries reports whether the identity sees every prepared query, whatever its query rules are. Only then may
+// it list and explain those without a name.
+func (v ReadableCatalog) SeesAllQueries() bool {
+	return v.ID.May(ACL, "", Write)
 }
 
 func (v ReadableCatalog) seesObject(of kv.ObjectTable, o *kv.Object) bool {
 	if of == kv.ACL {
 		return v.ID.May(ACL, "", Read)
 	}
-	if v.seesAllQueries() {
+	if v.SeesAllQueries() {
 		return true
 	}
 	name, ruled := QueryName(o)
@@ -195,7 +191,7 @@ func (v ReadableCatalog) Aliased(of kv.ObjectTable, alias string) (kv.Object, bo
 
 // Lists reports whether the identity may list an object, and calls Hidden if not.
 func (v ReadableCatalog) Lists(of kv.ObjectTable, o *kv.Object) bool {
-	listed := v.seesObject(of, o) && (of == kv.ACL || o.Alias != "" || v.ListsUnnamedQueries())
+	listed := v.seesObject(of, o) && (of == kv.ACL || o.Alias != "" || v.SeesAllQueries())
 	if !listed {
 		v.hide()
 	}

@@ -63,7 +63,7 @@ func (c *Config) Recovery(node, secret string) *Identity {
 		return nil
 	}
 	rules := []Rule{{Resource: Agent, Name: Agent.Fold(node), Access: Write}, {Resource: Node, Prefix: true, Access: Read}}
-	return NewIdentity(RecoveryName, Merge(rules), false)
+	return NewIdentity(RecoveryName, Merge(rules), false).IgnoringCase()
 }
 
 // IsInitialManagement reports whether a secret is InitialManagementToken.

@@ -16,7 +16,7 @@ func (i *Identity) Fingerprint(r Resource) string {
 	if i.MayAll(r, "", Read) {
 		return ""
 	}
-	b := fmt.Appendf(make([]byte, 0, 256), "%d %t %t %t;", r, i.allows, i.rules.mode.Allows, i.rules.mode.Exact)
+	b := fmt.Appendf(make([]byte, 0, 256), "%d %t %t %t;", r, i.allows, i.rules.mode.Allows, i.rules.anyCase)
 	var kind byte
 	add := func(name []byte, a Access) bool {
 		b = append(binary.AppendUvarint(append(b, kind, byte(a)), uint64(len(name))), name...)

@@ -20,8 +20,11 @@ func TestEqualFingerprintsReadTheSame(t *testing.T) {
 		for range random.IntN(3) {
 			rules = append(rules, Rule{Resource: Node, Name: names[random.IntN(5)], Prefix: random.IntN(2) == 0, Access: []Access{Deny, Read}[random.IntN(2)]})
 		}
-		mode := Mode{Allows: random.IntN(2) == 0, Exact: random.IntN(2) == 0}
+		mode := Mode{Allows: random.IntN(2) == 0}
 		id := NewIdentity("", Merge(rules).in(mode), mode.Allows)
+		if random.IntN(2) == 0 {
+			id = id.IgnoringCase()
+		}
 		var reads []bool
 		for _, name := range names {
 			reads = append(reads, id.May(Node, name, Read))

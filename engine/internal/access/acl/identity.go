@@ -123,7 +123,7 @@ func OwnNode(name string) *Identity {
 	id := NewIdentity("node "+name, Merge([]Rule{
 		{Resource: Node, Name: Node.Fold(name), Access: Write}, {Resource: Session, Name: Session.Fold(name), Access: Write}, {Resource: Service, Prefix: true, Access: Write},
 		{Resource: Service, Name: serversService, Access: Read}, {Resource: Node, Prefix: true, Access: Read}, {Resource: Query, Prefix: true, Access: Read},
-	}), false)
+	}), false).IgnoringCase()
 	id.confined = true
 	return id
 }
@@ -157,7 +157,7 @@ func (i *Identity) CheckAll(r Resource, prefix string, a Access) error {
 // needs to decide as a server does.
 type ExpandedToken struct {
 	api.ACLExpandedToken
-	// ExactRules is Mode.Exact. Consul and earlier versions do not send it.
+	// ExactRules is always true. Without it, a client node of the previous release evaluates the rules more leniently.
 	ExactRules bool `json:",omitempty"`
 }
 
@@ -172,7 +172,7 @@ func Expand(c kv.Catalog, t *api.ACLToken, datacenter, node string, allows bool)
 }
 
 func expand(c kv.Catalog, t *api.ACLToken, policies []api.ACLPolicy, node string, allows bool) ExpandedToken {
-	e := ExpandedToken{ExactRules: modeOf(c.Settings(), allows).Exact, ACLExpandedToken: api.ACLExpandedToken{
+	e := ExpandedToken{ExactRules: true, ACLExpandedToken: api.ACLExpandedToken{
 		ACLToken: *t, ExpandedPolicies: policies, ExpandedRoles: rolesOf(c, t),
 		AgentACLDefaultPolicy: "deny", AgentACLDownPolicy: "deny", ResolvedByAgent: node,
 	}}
@@ -184,6 +184,6 @@ func expand(c kv.Catalog, t *api.ACLToken, policies []api.ACLPolicy, node string
 
 // Identity returns the token's identity. It has no Mode.KeyList, because only servers list keys.
 func (e *ExpandedToken) Identity() *Identity {
-	mode := Mode{Allows: e.AgentACLDefaultPolicy == "allow", Exact: e.ExactRules}
+	mode := Mode{Allows: e.AgentACLDefaultPolicy == "allow"}
 	return identityOf(&e.ACLToken, e.ExpandedPolicies, mode, new(Authority).mergeLocked)
 }

@@ -13,15 +13,12 @@ import (
 type Mode struct {
 	// Allows is the default policy "allow".
 	Allows bool
-	// Exact is kv.SettingExactRules: no request is allowed that Consul denies. Without it, names match in any letter case,
-	// global-management overrides all other rules, and some listings need fewer permissions.
-	Exact bool
 	// KeyList is kv.SettingKeyListPolicy: listing keys needs the access List on the prefix.
 	KeyList bool
 }
 
 func modeOf(s kv.Settings, allows bool) Mode {
-	return Mode{Allows: allows, Exact: s.Enabled(kv.SettingExactRules), KeyList: s.Enabled(kv.SettingKeyListPolicy)}
+	return Mode{Allows: allows, KeyList: s.Enabled(kv.SettingKeyListPolicy)}
 }
 
 // Mode returns the settings with which the identity was resolved. It is zero for an identity that does not depend on them.
@@ -43,13 +40,12 @@ func (i *Identity) CheckList(prefix string) error {
 
 // IgnoringCase returns the identity with rules that match in any letter case, for a name whose spelling is not known.
 func (i *Identity) IgnoringCase() *Identity {
-	m := i.Mode()
-	if !m.Exact {
+	if i == nil || i.rules == nil {
 		return i
 	}
-	folding := *i
-	m.Exact = false
-	folding.rules = i.rules.in(m)
+	folding, rules := *i, *i.rules
+	rules.anyCase = true
+	folding.rules = &rules
 	return &folding
 }
 
@@ -59,11 +55,10 @@ type Enforcement string
 
 // The values of Enforcement.
 const (
-	// NotEnforced means that ACLs are disabled, or that the operator has set kv.SettingEnforceAgentTokens to false.
+	// NotEnforced means that ACLs are disabled, or that kv.SettingEnforceAgentTokens is false.
 	NotEnforced Enforcement = ""
-	// NotEnforcedYet means that the cluster predates the setting, and the operator has not chosen a value.
-	NotEnforcedYet Enforcement = "not-yet"
-	Enforced       Enforcement = "enforced"
+	// Enforced means that they need a token. Any other value counts as NotEnforced.
+	Enforced Enforcement = "enforced"
 )
 
 // EnforcementOf returns the Enforcement of a cluster whose ACLs are enabled.
@@ -71,10 +66,7 @@ func EnforcementOf(s kv.Settings) Enforcement {
 	if s.Enabled(kv.SettingEnforceAgentTokens) {
 		return Enforced
 	}
-	if _, chosen := s.Set[kv.SettingEnforceAgentTokens]; chosen {
-		return NotEnforced
-	}
-	return NotEnforcedYet
+	return NotEnforced
 }
 
 // Refused reports whether an error means that a token is unknown or lacks a permission.

@@ -47,7 +47,7 @@ func TestMay(t *testing.T) {
 	}{
 		{Key, "a", Read, Read}, {Key, "app/a", Write, Write}, {Key, "app/secret", Deny, Deny}, {Key, "app/secrets", Write, Write},
 		{Key, "app/x/1", List, List}, {Key, "app/both", Deny, Deny}, {Key, "App/a", Read, Read},
-		{Node, "DB1", Write, Write}, {Node, "web", Deny, Write}, {Service, "WEB", Write, Write}, {Service, "db", Deny, Write},
+		{Node, "db1", Write, Write}, {Node, "web", Deny, Write}, {Service, "web", Write, Write}, {Service, "db", Deny, Write},
 		{Operator, "", Read, Read}, {Keyring, "", Deny, Write}, {ACL, "", Deny, Deny}, {Event, "x", Deny, Write},
 	} {
 		for i, want := range []Access{row.strict, row.lax} {

@@ -8,13 +8,14 @@ import iradix "github.com/hashicorp/go-immutable-radix/v2"
 // Set holds the merged rules of several policies. It is immutable.
 //
 // The catalog finds nodes, services and queries in any letter case, but Consul compares their names with rules byte by byte.
-// With Mode.Exact a name must pass both comparisons: a rule grants access only in its own spelling, and no other spelling
+// A name must therefore pass both comparisons: a rule grants access only in its own spelling, and no other spelling
 // avoids a rule that restricts access.
 type Set struct {
 	whole   [resources]Access
 	folded  [ACL]index
 	spelled [ACL]index // equal to folded if folding changes no rule of the resource
 	mode    Mode
+	anyCase bool // see Identity.IgnoringCase
 }
 
 // index holds the rules of one resource by name.
@@ -77,7 +78,7 @@ func (s Set) in(m Mode) *Set {
 
 // comparesSpelling reports whether a case-sensitive comparison is required and can differ from the case-insensitive one.
 func (s *Set) comparesSpelling(r Resource, name, folded string) bool {
-	return s.mode.Exact && (name != folded || s.spelled[r] != s.folded[r])
+	return !s.anyCase && (name != folded || s.spelled[r] != s.folded[r])
 }
 
 // access returns what the rules grant for a name, or Unspecified if the default policy decides.

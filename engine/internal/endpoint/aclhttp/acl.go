@@ -146,8 +146,7 @@ func (e *Endpoints) deleteACL(w http.ResponseWriter, r *http.Request, p *request
 }
 
 // deleteByID is like deleteACL for the object that the path names. For a missing object it responds with 404, as Consul
-// does, unless an earlier attempt of the request may have deleted it. Released clients retry a deletion and expect 200,
-// so without exact rules any well-formed ID gets 200.
+// does, unless an earlier attempt of the request may have deleted it.
 func (e *Endpoints) deleteByID(w http.ResponseWriter, r *http.Request, p *request.Params, c kv.Catalog, kind, prefix string, more ...kv.TxnOp) error {
 	if _, exists := c.Object(kv.ACL, prefix+p.Rest); exists || relay.Retried(r.Context()) {
 		return e.deleteACL(w, r, p, prefix+p.Rest, more...)
@@ -157,13 +156,10 @@ func (e *Endpoints) deleteByID(w http.ResponseWriter, r *http.Request, p *reques
 		authz.AuditSecretInPath(r.Context())
 		return request.BadRequest("%s: this is the SecretID of a token, which is deleted by its AccessorID", missing)
 	}
-	switch {
-	case prefix != acl.MethodPrefix && uuid.Validate(p.Rest) != nil:
+	if prefix != acl.MethodPrefix && uuid.Validate(p.Rest) != nil {
 		return request.Error(http.StatusNotFound, missing+": specify its ID, which is a UUID")
-	case c.Settings().Enabled(kv.SettingExactRules):
-		return request.Error(http.StatusNotFound, missing)
 	}
-	return request.WriteJSON(w, true, p.Pretty)
+	return request.Error(http.StatusNotFound, missing)
 }
 
 // Replication reports that replication is disabled: each datacenter has its own tokens. It requires no permission.

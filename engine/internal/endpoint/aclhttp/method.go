@@ -29,13 +29,13 @@ func (e *Endpoints) AuthMethods(w http.ResponseWriter, r *http.Request, p *reque
 	return request.WriteObjects(w, r, p, c.AllObjects(kv.ACL, acl.MethodPrefix), func(o *kv.Object) (api.ACLAuthMethod, bool) {
 		m, _ := acl.AuthMethod(c, strings.TrimPrefix(o.Name, acl.MethodPrefix))
 		m.Config = nil
-		return e.shownMethod(m), true
+		return shownMethod(m), true
 	})
 }
 
-// shownMethod returns an auth method as responses have it.
-func (e *Endpoints) shownMethod(m api.ACLAuthMethod) api.ACLAuthMethod {
-	if ttl, err := time.ParseDuration(m.MaxTokenTTL); err == nil && e.node.ConsulValues {
+// shownMethod returns an auth method as responses have it, with its duration spelled as in Consul.
+func shownMethod(m api.ACLAuthMethod) api.ACLAuthMethod {
+	if ttl, err := time.ParseDuration(m.MaxTokenTTL); err == nil {
 		m.MaxTokenTTL = ttl.String()
 	}
 	return m
@@ -57,7 +57,7 @@ func (e *Endpoints) AuthMethod(w http.ResponseWriter, r *http.Request, p *reques
 		if e.guard.Check(r.Context(), acl.ACL, "", acl.Write) != nil {
 			login.Redact(&was)
 		}
-		return request.WriteJSON(w, e.shownMethod(was), p.Pretty)
+		return request.WriteJSON(w, shownMethod(was), p.Pretty)
 	}
 	var req struct {
 		api.ACLAuthMethod
@@ -97,7 +97,7 @@ func (e *Endpoints) AuthMethod(w http.ResponseWriter, r *http.Request, p *reques
 	}
 	o := e.written(r.Context(), acl.MethodPrefix+m.Name)
 	m.CreateIndex, m.ModifyIndex = o.CreateIndex, o.ModifyIndex
-	return request.WriteJSON(w, e.shownMethod(m), p.Pretty)
+	return request.WriteJSON(w, shownMethod(m), p.Pretty)
 }
 
 func (e *Endpoints) BindingRules(w http.ResponseWriter, r *http.Request, p *request.Params) error {

@@ -252,7 +252,7 @@ func (e *Endpoints) deleteToken(w http.ResponseWriter, r *http.Request, p *reque
 		return err
 	case p.Rest == acl.AnonymousID:
 		return request.Failed("Delete operation not permitted on the anonymous token")
-	case id != nil && id.Accessor == p.Rest && (c.Settings().Enabled(kv.SettingExactRules) || acl.ManagesAlone(c, was)):
+	case id != nil && id.Accessor == p.Rest:
 		// Consul responds with 500. After a 403, the provider repeats the request with the owner token.
 		return fmt.Errorf(`%w: Deletion of the request's authorization token is not permitted: use another token with acl = "write"`, acl.ErrDenied)
 	}
@@ -465,7 +465,7 @@ func (req *tokenRequest) checkUpdate(c kv.Catalog, was *api.ACLToken, hash strin
 		return request.BadRequest("Changing a token's SecretID is not permitted: create another token, and delete this one")
 	case req.changesExpiration(was):
 		return request.BadRequest("Cannot change expiration time of a token: create another one")
-	case req.Local != nil && *req.Local != was.Local && (*req.Local || c.Settings().Enabled(kv.SettingExactRules)): // released providers always send false
+	case req.Local != nil && *req.Local != was.Local:
 		return request.BadRequest("Cannot toggle local mode of a token: create another one")
 	}
 	return nil

@@ -208,12 +208,12 @@ func (g *Guard) mayWriteAsNode(ctx context.Context, state kv.Catalog, ops []kv.T
 }
 
 // The Guard authorizes a command by the entries that it changes. Consul authorizes some requests by the names in their
-// bodies, which a command does not keep. With acl.Mode.Exact, those requests must pass both checks.
+// bodies, which a command does not keep. Those requests must pass both checks.
 
 // MayRequestTxn checks the names in the catalog operations of a transaction. ops are the encoded forms of written.
 func (g *Guard) MayRequestTxn(ctx context.Context, written []request.TxnOp, ops []kv.TxnOp) error {
 	id, err := g.SettledIdentity(ctx, contract.Default)
-	if err != nil || !id.Mode().Exact {
+	if err != nil || id == nil {
 		return err
 	}
 	var refused Denials
@@ -252,7 +252,7 @@ func mayWriteNamed(id *acl.Identity, o *request.TxnOp) error {
 // MayRequestDeregistration requires write on the node as the request spells it, or else on the service that owns the entry.
 func (g *Guard) MayRequestDeregistration(ctx context.Context, partition string, d *api.CatalogDeregistration) error {
 	id, err := g.SettledIdentity(ctx, contract.Default)
-	if err != nil || !id.Mode().Exact || id.May(acl.Node, d.Node, acl.Write) {
+	if err != nil || id.May(acl.Node, d.Node, acl.Write) {
 		return err
 	}
 	state, err := g.newest(ctx, partition)

@@ -225,7 +225,7 @@ func forwardTxn(id *acl.Identity, f *forwarded) error {
 		} else if op, _, err := o.Row(""); err == nil {
 			verb = op.Verb
 		}
-		access := accessOf(id, verb)
+		access := accessOf(verb)
 		if verb == 0 {
 			access = acl.Write
 		}

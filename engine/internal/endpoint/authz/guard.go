@@ -287,8 +287,8 @@ func mayDoAll(id *acl.Identity, state kv.Catalog, ops []kv.TxnOp) error {
 }
 
 // accessOf returns the access that a verb of a transaction needs.
-func accessOf(id *acl.Identity, v kv.Verb) acl.Access {
-	if v.Writes() || v == kv.VerbCheckNotExists && id.Mode().Exact {
+func accessOf(v kv.Verb) acl.Access {
+	if v.Writes() || v == kv.VerbCheckNotExists {
 		return acl.Write
 	}
 	return acl.Read
@@ -298,7 +298,7 @@ func mayDo(id *acl.Identity, state kv.Catalog, written writtenServices, op *kv.T
 	if op.Verb >= kv.VerbSetNode && !dependsOnState(id, op.Verb) {
 		return nil // without decoding the entry
 	}
-	about, access := op.About(), accessOf(id, op.Verb)
+	about, access := op.About(), accessOf(op.Verb)
 	switch about.Table {
 	case kv.KeyVerb:
 		switch {

@@ -110,14 +110,14 @@ func (e *Endpoints) HealthService(w http.ResponseWriter, r *http.Request, p *req
 			return request.BadRequest("Invalid value for ?passing")
 		}
 	}
-	l := &listing[api.ServiceEntry]{key: "health/service", decode: e.decodeInstance, passing: only}
+	l := &listing[api.ServiceEntry]{key: "health/service", decode: decodeInstance, passing: only}
 	return serveInstances(e, w, r, p, l)
 }
 
-func (e *Endpoints) decodeInstance(rows *kv.Instance) api.ServiceEntry {
+func decodeInstance(rows *kv.Instance) api.ServiceEntry {
 	entry := rows.Entry()
 	request.WithMeshFields(&entry.Service)
-	if e.node.ConsulValues && len(entry.Service.Meta) == 0 {
+	if len(entry.Service.Meta) == 0 {
 		entry.Service.Meta = nil
 	}
 	if entry.Checks == nil {

@@ -108,7 +108,7 @@ func (e *Endpoints) explainQuery(w http.ResponseWriter, r *http.Request, p *requ
 		return err
 	}
 	q, err := prepared.Explain(c, p.Rest)
-	if err == nil && prepared.Alias(q) == "" && c.ID.Mode().Exact && !c.ListsUnnamedQueries() {
+	if err == nil && prepared.Alias(q) == "" && !c.SeesAllQueries() {
 		return c.ID.Denied(acl.ACL, "", acl.Write)
 	}
 	if err != nil {
@@ -167,7 +167,7 @@ func (e *Endpoints) readQuery(w http.ResponseWriter, r *http.Request) (*api.Prep
 			Namespace, Partition, Peer, SamenessGroup string
 		}
 	}
-	if err := cpugate.Decode(r.Context(), len(body), func() error { return e.node.DecodeCompatibly(body, &q) }); err != nil {
+	if err := cpugate.Decode(r.Context(), len(body), func() error { return request.DecodeStrictly(body, &q) }); err != nil {
 		return nil, request.BadRequest("Request decode failed: %v", err)
 	}
 	for name, v := range map[string]string{"Namespace": q.Service.Namespace, "Partition": q.Service.Partition, "Peer": q.Service.Peer, "SamenessGroup": q.Service.SamenessGroup} {

@@ -54,15 +54,11 @@ func (e *Endpoints) Services(w http.ResponseWriter, r *http.Request, p *request.
 }
 
 // serviceListSights returns which instances count for the list of services, and which nodes ?node-meta and ?filter may
-// inspect. Without acl.Mode.Exact, an instance also counts if its node is hidden.
+// inspect.
 func (e *Endpoints) serviceListSights(
 	ctx context.Context, p *request.Params, c acl.ReadableCatalog, version uint64,
 ) (instances, nodes lists.Sight, err error) {
-	instances = lists.SightOf(c.ID)
-	if !c.ID.Mode().Exact {
-		instances.Nodes = ""
-	}
-	instances, err = e.narrow(ctx, p, c, instances, scope{kind: kv.QueryServices, version: version})
+	instances, err = e.narrow(ctx, p, c, lists.SightOf(c.ID), scope{kind: kv.QueryServices, version: version})
 	if err == nil && (len(p.NodeMeta) > 0 || p.Filter.Text != "") {
 		nodes, err = e.narrow(ctx, p, c, lists.NodeSightOf(c.ID), nodeScope(c.All))
 	}

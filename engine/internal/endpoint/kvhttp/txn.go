@@ -36,7 +36,7 @@ func (e *Endpoints) Txn(w http.ResponseWriter, r *http.Request, p *request.Param
 		return err
 	}
 	var ops []request.TxnOp
-	if err := cpugate.Decode(r.Context(), len(body), func() error { return e.node.DecodeCompatibly(body, &ops) }); err != nil {
+	if err := cpugate.Decode(r.Context(), len(body), func() error { return request.DecodeStrictly(body, &ops) }); err != nil {
 		return request.BadRequest("Failed to parse body: %v", err)
 	}
 	if len(ops) > kv.MaxTxnOps {
@@ -79,7 +79,7 @@ func (e *Endpoints) Txn(w http.ResponseWriter, r *http.Request, p *request.Param
 		switch most := e.guard.Restrictions.ValueLimit(); {
 		case int64(len(o.KV.Value)) > most:
 			return request.Error(http.StatusRequestEntityTooLarge, fmt.Sprintf("Value for key %q is too large (%d > %d bytes)", o.KV.Key, len(o.KV.Value), most))
-		case (verb == kv.VerbCAS || verb == kv.VerbDeleteCAS) && o.KV.Index == 0 && o.KV.ModifyIndex != 0 && e.node.ExactRules():
+		case (verb == kv.VerbCAS || verb == kv.VerbDeleteCAS) && o.KV.Index == 0 && o.KV.ModifyIndex != 0:
 			return request.BadRequest("operation %d has a ModifyIndex but no Index: set Index to the one that the key must have", i)
 		case verb == 0:
 			refused.Errors = append(refused.Errors, kv.TxnError{Op: i, What: fmt.Sprintf("unknown KV verb %q", o.KV.Verb)})

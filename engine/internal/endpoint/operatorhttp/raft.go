@@ -84,8 +84,8 @@ func (e *Endpoints) RemovePeer(w http.ResponseWriter, r *http.Request, p *reques
 	if err := e.cfg.Backend.RemoveServer(r.Context(), p.Partition, id); err != nil { // the leader may know a server that this node does not
 		return err
 	}
-	// An earlier attempt may have removed it, and released clients expect that a removal can be repeated.
-	if !known && !relay.Retried(r.Context()) && e.node.ExactRules() {
+	// An earlier attempt may have removed it.
+	if !known && !relay.Retried(r.Context()) {
 		return request.Failed(fmt.Sprintf("id %q was not found in the Raft configuration", p.ID))
 	}
 	return request.WriteJSON(w, true, p.Pretty)

@@ -82,16 +82,6 @@ func DecodeStrictly(body []byte, v any) error {
 	return nil
 }
 
-// DecodeCompatibly is DecodeStrictly for the requests of applications, which must keep working after an upgrade. Without
-// exact rules it ignores unknown fields, as earlier releases did.
-func (n *Node) DecodeCompatibly(body []byte, v any) error {
-	err := DecodeStrictly(body, v)
-	if err != nil && !n.ExactRules() && json.Unmarshal(body, v) == nil {
-		return nil
-	}
-	return err
-}
-
 // A validator is a request that can refuse its own content.
 type validator interface{ CheckRequest() error }
 

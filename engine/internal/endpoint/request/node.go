@@ -20,7 +20,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/usage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
 // A Node describes the node that serves the API. It is shared by all endpoints, and its exported fields are constant.
@@ -32,8 +31,6 @@ type Node struct {
 	Datacenters Datacenters
 	// WAN means that the callers are servers of other datacenters.
 	WAN bool
-	// ConsulValues makes responses spell durations and empty metadata as Consul does, and not as earlier releases did.
-	ConsulValues bool
 	// Relays is true on a client node, which has no data and relays most requests to the servers.
 	Relays bool
 	Times  Times
@@ -128,9 +125,4 @@ func (n *Node) OriginNode(r *http.Request) string {
 		return o.Node
 	}
 	return n.Name()
-}
-
-// ExactRules reports whether the cluster refuses the requests that only earlier releases accepted.
-func (n *Node) ExactRules() bool {
-	return n.Status.Settings().Settings[kv.SettingExactRules] == "true"
 }

@@ -89,8 +89,8 @@ type Config struct {
 	Views      *views.Store
 
 	// These are as in request.Node.
-	ClockProblem      func() *api.Problem
-	WAN, ConsulValues bool
+	ClockProblem func() *api.Problem
+	WAN          bool
 	// Front is nil unless a client node stands in front of a Consul agent.
 	Front Front
 	// Wrap, if set, puts a handler in front of admission and the routes. It receives this configuration.
@@ -193,7 +193,6 @@ func newNode(cfg *Config) *request.Node {
 		Datacenter:   strings.ToLower(cmp.Or(cfg.Datacenter, "dc1")),
 		Datacenters:  cfg.Datacenters,
 		WAN:          cfg.WAN,
-		ConsulValues: cfg.ConsulValues,
 		ClockProblem: cfg.ClockProblem,
 		Relays:       cfg.Relay != nil,
 		Times:        cfg.Times.WithDefaults(),

@@ -18,14 +18,14 @@ import (
 
 const mb = 1 << 20
 
-func TestOnlyNewClustersHaveAHistory(t *testing.T) {
+func TestConfigOfSettings(t *testing.T) {
 	on := config{enabled: true, maxBytes: 256 * mb, retention: 24 * time.Hour}
 	for name, c := range map[string]struct {
 		settings kv.Settings
 		want     config
 	}{
 		"new":          {kv.Settings{Founded: formatlevel.V14}, on},
-		"upgraded":     {kv.Settings{Founded: formatlevel.V13}, config{}},
+		"unconverted":  {kv.Settings{Founded: formatlevel.V13}, config{}},
 		"switched on":  {kv.Settings{Set: map[string]string{settings.History: "true"}}, on},
 		"switched off": {kv.Settings{Founded: formatlevel.V14, Set: map[string]string{settings.History: "false"}}, config{}},
 	} {

@@ -166,7 +166,7 @@ func (mig *Migration) State(ctx context.Context) (migrateproto.State, error) {
 		Index: max(m.Index(), catalogIndex(m)), KeyIndex: m.Read(kv.Query{Kind: kv.QueryGet}).Index, Data: *mig.opts.Usage(),
 		Secrets: settings.Set[kv.SettingSecretStorage], Move: mig.moveIn(m.Catalog()),
 		Enforces: migrateproto.Enforcement{
-			ExactRules: settings.Enabled(kv.SettingExactRules), AgentTokens: settings.Enabled(kv.SettingEnforceAgentTokens), KeyListPolicy: settings.Enabled(kv.SettingKeyListPolicy),
+			ExactRules: true, AgentTokens: settings.Enabled(kv.SettingEnforceAgentTokens), KeyListPolicy: settings.Enabled(kv.SettingKeyListPolicy),
 		},
 	}
 	for _, p := range mig.opts.Prefixes(0) {

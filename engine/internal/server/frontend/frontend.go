@@ -86,7 +86,6 @@ type Options struct {
 	Security   peernet.Security                           // nil without TLS
 
 	Restrictions   authz.Restrictions
-	ConsulValues   bool // as in request.Node
 	MetricNames    telemetry.Names
 	MetricsTo      telemetry.Receivers
 	ConfigProblems []api.Problem // for Problems

@@ -94,7 +94,6 @@ func (f *Frontend) withCommon(cfg wiring.Config, anyHost bool) wiring.Config {
 	}
 	cfg.Admission, cfg.Drainer, cfg.Cache = f.admit, &f.balancer, f.cache
 	cfg.Usage = f.usage
-	cfg.ConsulValues = o.ConsulValues
 	cfg.Explainer = f
 	if f.mux != nil {
 		cfg.ClockProblem = f.mux.ClockProblem

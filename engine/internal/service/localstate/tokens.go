@@ -10,7 +10,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -118,7 +117,7 @@ type denial struct {
 
 func (a *Agent) findUnpermitted() (map[key]denial, error) {
 	found := map[key]denial{}
-	if a.cfg.ACLs.Enforcement() == acl.NotEnforced {
+	if a.cfg.ACLs.Enforcement() != acl.Enforced {
 		return found, nil
 	}
 	type entry struct {
@@ -178,23 +177,15 @@ func (a *Agent) tokenProblemLocked() *api.Problem {
 			denied[k], refused = denial{a.tokenLocked(k, r.service), r.err}, true
 		}
 	}
-	if len(denied) == 0 {
+	if len(denied) == 0 || !refused && a.cfg.ACLs.Enforcement() != acl.Enforced { // the audit may predate a change of the settings
 		return nil
 	}
 	var subjects []api.Subject
 	for k, d := range denied {
 		subjects = append(subjects, a.subjectLocked(k, fmt.Sprintf("%v, with %s: %v", k, cmp.Or(d.token.source, "no token"), d.err)))
 	}
-	p := health.About(api.Problem{Next: TokenRemedy}, subjects...)
-	switch { // without ACLs the audit finds nothing, so every denial comes from the servers and the first case applies
-	case refused || a.cfg.ACLs.Enforcement() == acl.Enforced:
-		p.Kind, p.What = string(health.Services), fmt.Sprintf("the servers refuse the tokens of %d of this node's services and checks", len(denied))
-		p.Next += " Until then, these entries can fail or be deregistered, but cannot be added or recover."
-	case a.cfg.ACLs.Enforcement() == acl.NotEnforcedYet:
-		p.Kind = string(health.LenientDefault)
-		p.What = fmt.Sprintf("%s would refuse the tokens of %d of this node's services and checks", kv.SettingEnforceAgentTokens, len(denied))
-	default:
-		return nil
-	}
-	return p
+	return health.About(api.Problem{
+		Kind: string(health.Services), What: fmt.Sprintf("the servers refuse the tokens of %d of this node's services and checks", len(denied)),
+		Next: TokenRemedy + " Until then, these entries can fail or be deregistered, but cannot be added or recover.",
+	}, subjects...)
 }

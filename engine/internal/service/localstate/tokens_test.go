@@ -116,9 +116,8 @@ func (oneToken) ResolveToken(_ context.Context, secret string) (*acl.Identity, e
 
 func TestInsufficientTokensAreReported(t *testing.T) {
 	for want, settings := range map[health.Kind]kv.Settings{
-		health.Services:       {Founded: kv.Level9},
-		health.LenientDefault: {},
-		"":                    {Founded: kv.Level9, Set: map[string]string{kv.SettingEnforceAgentTokens: "false"}},
+		health.Services: {Founded: kv.Level9},
+		"":              {Founded: kv.Level9, Set: map[string]string{kv.SettingEnforceAgentTokens: "false"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			const good = `{"name": "good", "token": "valid"}`
@@ -180,15 +179,14 @@ func (c countedLookups) ResolveToken(ctx context.Context, secret string) (*acl.I
 	return c.oneToken.ResolveToken(ctx, secret)
 }
 
-// The audit must be cheap: after an upgrade, every node of a cluster may have services without a token, for as long as they
-// run.
-func TestAuditIsRareWithoutEnforcement(t *testing.T) {
+// Without enforcement, every node of a cluster may have services without a token for as long as they run.
+func TestNoAuditWithoutEnforcement(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var calls atomic.Int32
 		start(t, newMemory(t), Config{ACLs: countedLookups{calls: &calls}, Definitions: definitions(`{"name": "web"}`)})
 		time.Sleep(3 * compareEvery)
-		if got := calls.Load(); got != 3 {
-			t.Errorf("the token was resolved %d times, want 3", got)
+		if got := calls.Load(); got != 0 {
+			t.Errorf("the token was resolved %d times", got)
 		}
 	})
 }

@@ -1,0 +1,56 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+// Package conversion brings the settings of a cluster that an older release has run up to date. kv.Settings.Conversion decides
+// what changes. The change is an ordinary command, which the servers of the previous release apply in the same way.
+package conversion
+
+import (
+	"context"
+	"time"
+
+	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+)
+
+const retryInterval = time.Second
+
+// Hooks returns the hooks to install in the replica of the default partition. setupPending reports whether the cluster is still
+// closed to clients, because any change of the settings would open it.
+func Hooks(r feature.Replica, setupPending func() bool, log hclog.Logger) feature.Hooks {
+	return feature.Hooks{Lead: func(ctx context.Context, l feature.Leader) {
+		for {
+			if !setupPending() && r.State().Level() >= formatlevel.Floor && convert(ctx, r.State(), l, log) {
+				return
+			}
+			if !retry.Sleep(ctx, retryInterval) {
+				return
+			}
+		}
+	}}
+}
+
+// convert makes one attempt, and reports whether the settings are up to date. It never overwrites a concurrent change.
+func convert(ctx context.Context, state *kv.StateMachine, l feature.Leader, log hclog.Logger) bool {
+	was := state.Settings()
+	change := was.Conversion()
+	if len(change) == 0 {
+		return true
+	}
+	err := l.Propose(ctx, kv.Command{Op: kv.OpSettings, Settings: change, Flags: kv.IfUnchanged, Index: was.Index})
+	now := state.Settings()
+	if err != nil || len(now.Conversion()) > 0 { // a leader that cannot commit is reported elsewhere
+		return false
+	}
+	for name := range change {
+		log.Info("stored a setting of an older cluster", "name", name, "value", now.Value(name))
+	}
+	if change[kv.SettingEnforceAgentTokens] != nil && !now.Enabled(kv.SettingEnforceAgentTokens) {
+		log.Warn("any node can register any service: give every service a token, and set " + kv.SettingEnforceAgentTokens + " to true")
+	}
+	return true
+}
