@@ -72,8 +72,8 @@ type Identity struct {
 	// Level is the highest format level that this server has applied, or 0 if that was never recorded. It shows
 	// which versions can open the store while no engine runs.
 	Level uint64 `json:"level,omitempty"`
-	// Defaults numbers the defaults of the engine that created the store, which apply to the keys that its configuration
-	// omits. It is 0 if a host agent or a release up to 0.5.0 created it.
+	// Defaults is 0 if a host agent or a release up to 0.5.0 created the store. In the second case, a server of consul agent
+	// keeps the stricter checks of that release.
 	Defaults int `json:"defaults,omitempty"`
 }
 

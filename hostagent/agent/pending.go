@@ -63,7 +63,7 @@ func Preview(ctx context.Context, opts Options, spec *agentapi.Spec) (agentapi.S
 	if err := a.load(); err != nil {
 		return agentapi.SpecResult{}, err
 	}
-	spec = a.withDefaults(spec)
+	spec = withDefaults(spec)
 	if err := spec.Validate(); err != nil {
 		return agentapi.SpecResult{}, err
 	}

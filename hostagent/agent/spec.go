@@ -24,7 +24,7 @@ import (
 // PutSpec implements agentapi.Backend. If the convergence takes longer than convergenceWait, it continues in the background
 // and the result has Converging set.
 func (a *Agent) PutSpec(ctx context.Context, spec *agentapi.Spec, secrets agentapi.Secrets, dryRun bool) (agentapi.SpecResult, error) {
-	spec = a.withDefaults(spec)
+	spec = withDefaults(spec)
 	if err := spec.Validate(); err != nil {
 		return agentapi.SpecResult{}, err
 	}
@@ -55,20 +55,14 @@ func (a *Agent) PutSpec(ctx context.Context, spec *agentapi.Spec, secrets agenta
 	return res, nil
 }
 
-// withDefaults is Spec.WithDefaults, but takes the defaults that depend on the node's current spec from package defaults.
-func (a *Agent) withDefaults(given *agentapi.Spec) *agentapi.Spec {
-	var current defaults.Current
-	a.mu.Lock()
-	if was := a.mu.spec; was != nil {
-		current = defaults.Current{FailoverMode: was.WALFailover.Mode, Backup: was.Backup}
-	}
-	a.mu.Unlock()
+// withDefaults is Spec.WithDefaults, with those of package defaults.
+func withDefaults(given *agentapi.Spec) *agentapi.Spec {
 	spec := given.WithDefaults()
 	if given.WALFailover.Mode == "" {
-		spec.WALFailover.Mode = current.Mode(len(spec.Stores), spec.SideDisk != nil)
+		spec.WALFailover.Mode = defaults.FailoverMode(len(spec.Stores), spec.SideDisk != nil)
 	}
 	if b := given.Backup; b != nil && b.RetainCount == 0 && b.RetainAge == "" {
-		spec.Backup.RetainAge = current.RetainAge()
+		spec.Backup.RetainAge = defaults.RetainAge
 	}
 	return spec
 }

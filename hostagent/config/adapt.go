@@ -55,7 +55,7 @@ func noteLeaving(_ *File, tree map[string]any) error {
 	return nil
 }
 
-// quoteUpdateInterval accepts a value of any type, such as a bare 0, because earlier releases ignored the key.
+// quoteUpdateInterval accepts a bare 0, as Consul does.
 func quoteUpdateInterval(_ *File, tree map[string]any) error {
 	if value := tree["check_update_interval"]; value != nil {
 		tree["check_update_interval"] = fmt.Sprint(value)

@@ -74,7 +74,7 @@ func (d *draft) try(changes []Change) (*Source, *Config, error) {
 	}
 	c, err := d.build(s)
 	if err == nil {
-		err = s.File.checkPlausible()
+		err = s.File.checkValues()
 	}
 	if err != nil {
 		return s, nil, err

@@ -66,8 +66,7 @@ type Config struct {
 	Review profile.Review `json:",omitzero"`
 	// Exposed lists the listeners that only Input.AcceptExposure permits.
 	Exposed []Exposure `json:",omitempty"`
-	// Misspelled are unknown keys in or near the blocks that protect data or restrict access. Earlier releases ignored
-	// them, so the caller decides whether the engine starts.
+	// Misspelled are unknown keys in or near the blocks that protect data or restrict access. See CheckSpelling.
 	Misspelled []Unenforced
 	// Snapshots configures raft's snapshots.
 	Snapshots Snapshots
@@ -104,7 +103,7 @@ type Config struct {
 	Definitions                     Definitions
 	NodeMeta                        map[string]string
 	ScriptChecks, LocalScriptChecks bool
-	// Invalid holds the errors of invalid definitions, which the engine has removed from Definitions.
+	// Invalid holds the errors of invalid definitions, which are removed from Definitions. An engine refuses them.
 	Invalid []error
 	// Defaults is the set of defaults that the configuration was built with.
 	Defaults Defaults
@@ -135,8 +134,8 @@ func (c *Config) ServerAddress() string {
 }
 
 // Hash identifies the configuration that an engine was started with. It excludes settings that matter only at startup, and
-// most of those that an engine reloads. It includes the list of servers and the options that earlier releases could not
-// reload, so only agentapi.Compare determines whether a restart is needed.
+// most of those that an engine reloads. It includes the list of servers and some options that an engine
+// reloads, so only agentapi.Compare determines whether a restart is needed.
 func (c *Config) Hash() string {
 	s := *c.Spec
 	s.Log, s.ServerRules, s.Backup = agentapi.Log{}, agentapi.ServerRules{}, nil

@@ -112,9 +112,9 @@ func (f *File) relaxForDevelopment(c *Config) {
 	}
 }
 
-// mayBeJoined reports whether a node that names no other one listens on all addresses, as in Consul. An upgrade opens no port.
+// mayBeJoined reports whether a node that names no other one listens on all addresses, as in Consul.
 func (f *File) mayBeJoined() bool {
-	return len(f.RetryJoin) == 0 && !f.Upgraded && f.Profile().Admits(profile.PlainListener) && f.mayExpose()
+	return len(f.RetryJoin) == 0 && !f.StrictChecks && f.Profile().Admits(profile.PlainListener) && f.mayExpose()
 }
 
 // needsNetwork reports whether the configuration implies nodes on other machines.

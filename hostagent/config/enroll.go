@@ -106,7 +106,7 @@ func (f *File) autoEncrypt(c *Config) error {
 		}
 		c.TLS.Enrollment.TTL, _ = time.ParseDuration(cmp.Or(a.CertTTL, agentapi.OptionDefault("auto_encrypt.cert_ttl"))) // checked above
 		c.TLS.Enrollment.CAKeyFile = a.CAKeyFile
-		c.TLS.Enrollment.LikeConsul = f.Profile().Admits(profile.OpenEnrollment) && !f.Upgraded // it admits no node that it refused before
+		c.TLS.Enrollment.LikeConsul = f.Profile().Admits(profile.OpenEnrollment) && !f.StrictChecks
 	}
 	return nil
 }

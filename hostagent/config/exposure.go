@@ -58,7 +58,7 @@ func (f *File) expose(c *Config, e Exposure) {
 // acceptAnyHost lets HTTP on loopback accept any Host header, as in Consul, because a proxy may pass on that of its client.
 // Checking the header defends against DNS rebinding, by which a web page gains only what needs no token.
 func (f *File) acceptAnyHost(c *Config) {
-	if len(c.HTTPHosts) > 0 || c.HTTPAddress == "" || f.Upgraded || !f.Profile().Admits(profile.AnyHost) {
+	if len(c.HTTPHosts) > 0 || c.HTTPAddress == "" || f.StrictChecks || !f.Profile().Admits(profile.AnyHost) {
 		return
 	}
 	c.HTTPHosts = []string{"*"}

@@ -115,18 +115,18 @@ func TestWhatOnlyTheProfileStartsIsReported(t *testing.T) {
 
 func TestHostHeader(t *testing.T) {
 	for _, tc := range []struct {
-		text, hosts        string
-		upgraded, reported bool
+		text, hosts            string
+		strictChecks, reported bool
 	}{
 		{text: ``, hosts: "*", reported: true},
 		{text: denyByDefault, hosts: "*"},
 		{text: denyByDefault + `acl { tokens { default = "t" } }`, hosts: "*", reported: true},
 		{text: `http_hosts = ["proxy"]`, hosts: "proxy"},
 		{text: `ports { http = -1 }`},
-		{upgraded: true},
+		{strictChecks: true},
 	} {
 		f := acceptingFile(t, tc.text)
-		f.Upgraded = tc.upgraded
+		f.StrictChecks = tc.strictChecks
 		c, err := f.Config()
 		if err != nil {
 			t.Fatal(err)
@@ -162,20 +162,20 @@ func TestDefaultRouteMovesNoListener(t *testing.T) {
 
 func TestDefaultBindAddress(t *testing.T) {
 	for _, tc := range []struct {
-		text, private, want string
-		upgraded, strict    bool
+		text, private, want  string
+		strictChecks, strict bool
 	}{
 		{private: "10.0.0.1", want: "0.0.0.0 10.0.0.1"},
 		{private: "10.0.0.1", text: denyByDefault, want: "0.0.0.0 10.0.0.1"},
 		{private: "10.0.0.1", text: `bind_addr = "127.0.0.1"`, want: "127.0.0.1"},
 		{private: "10.0.0.1", text: `retry_join = ["127.0.0.2"]`},
 		{private: "10.0.0.1", text: `allow_plaintext = false`},
-		{private: "10.0.0.1", upgraded: true},
+		{private: "10.0.0.1", strictChecks: true},
 		{private: "10.0.0.1", strict: true},
 		{},
 	} {
 		f, c := acceptingFile(t, `server = true bootstrap = true`, tc.text), &Config{}
-		f.Upgraded, f.AcceptExposure = tc.upgraded, !tc.strict
+		f.StrictChecks, f.AcceptExposure = tc.strictChecks, !tc.strict
 		err := f.defaultAddresses(c, func(string) (string, error) {
 			if tc.private == "" {
 				return "", errors.New("there are several")

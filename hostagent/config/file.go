@@ -36,8 +36,9 @@ type File struct {
 	DNSConfig agentapi.DNSConfig `json:"dns_config,omitzero"`
 	// AcceptExposure is that of the Input.
 	AcceptExposure bool `json:"-"`
-	// Upgraded means that the node has run under 0.5.0 or earlier. It keeps the guards that it had there.
-	Upgraded bool `json:"-"`
+	// StrictChecks makes a node that has AcceptExposure check the Host header and the roles of certificates nonetheless, and keep
+	// its server port on loopback unless the configuration implies other machines. It is a stored fact of the node, not a key.
+	StrictChecks bool `json:"-"`
 	// AllowPlaintext allows listeners without TLS on addresses other than loopback.
 	AllowPlaintext *bool       `json:"allow_plaintext,omitempty"`
 	UnixSockets    UnixSockets `json:"unix_sockets,omitzero"`

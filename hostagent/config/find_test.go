@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// Earlier releases started with these entries.
+// Consul starts with these entries too.
 func TestMalformedSeedsAreIgnored(t *testing.T) {
 	for _, entry := range []string{"api_token=SECRET", "provder=aws secret_access_key=SECRET", "provider = aws key = SECRET", "token:SECRET", "SECRET=="} {
 		for _, role := range []string{"server = true", "server = false"} {

@@ -34,7 +34,7 @@ func TestHashStays(t *testing.T) {
 	}
 }
 
-// Releases up to 0.3.0 ignored check_update_interval, so no value may change the hash or prevent a start.
+// The hash omits check_update_interval, and an invalid value is ignored.
 func TestCheckUpdateIntervalKeepsTheHash(t *testing.T) {
 	for value, want := range map[string]string{`"1h"`: "1h", `"0s"`: "0s", `0`: "0", `300`: "", `"soon"`: "", `"-1s"`: "", `[1]`: ""} {
 		f, _ := decode(t, everyOption+"check_update_interval = "+value)

@@ -71,7 +71,6 @@ func TestListsOfBlocks(t *testing.T) {
 	}
 }
 
-// Releases up to 0.3.0 ignored these keys, whatever their values.
 func TestWrongTypesOfOutputsAreIgnored(t *testing.T) {
 	for key, text := range map[string]string{
 		"log_file":                   `log_file = false`,

@@ -229,10 +229,6 @@ func (f *File) dns(c *Config) (err error) {
 			risk += ", and query the recursors"
 		}
 		f.expose(c, Exposure{"DNS at " + host, risk})
-	case l.key == "addresses.dns" && !f.likeConsul(): // earlier releases started with this
-		c.Warnings = append(c.Warnings, "addresses.dns = "+host+" is not a loopback address, so DNS is served on 127.0.0.1: "+optIn)
-		c.ignore("it is not a loopback address, and allow_plaintext is not set", l.key)
-		l.hosts = []string{"127.0.0.1"}
 	default:
 		return refusePlaintext(l.key, host, "not a loopback address, and DNS has no TLS", "Set addresses.dns to an address of 127.0.0.0/8, or ports.dns = -1; or "+optIn)
 	}

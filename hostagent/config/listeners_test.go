@@ -50,9 +50,8 @@ func TestAddresses(t *testing.T) {
 		// The opt-in exposes nothing that the configuration does not name.
 		{HoldfastDefaults, optIn + `bind_addr = "10.0.0.1" ports { dns = 53 }`, "bind 10.0.0.1 http [127.0.0.1:8500] https [] dns [127.0.0.1:53] gossip []"},
 		{HoldfastDefaults, optIn + `addresses { http = "10.0.0.1" } ports { dns = 53 }`, "bind 127.0.0.1 http [10.0.0.1:8500] https [] dns [127.0.0.1:53] gossip []"},
-		// What earlier releases started with stays on loopback.
+		// With certificates, client_addr exposes only HTTPS.
 		{HoldfastDefaults, certs + `client_addr = "0.0.0.0" ports { dns = 53 }`, "bind 127.0.0.1 http [127.0.0.1:8500] https [0.0.0.0:8501] dns [127.0.0.1:53] gossip []"},
-		{HoldfastDefaults, `addresses { dns = "0.0.0.0" } ports { dns = 53 }`, "bind 127.0.0.1 http [127.0.0.1:8500] https [] dns [127.0.0.1:53] gossip []"},
 	} {
 		c, err := configOf(tc.defaults, tc.text)
 		if err != nil {

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nearest"
 )
 
@@ -19,6 +20,19 @@ func (f *File) misspelledKeys(c *Config) {
 			c.misspelled(key)
 		}
 	}
+}
+
+// CheckSpelling returns an error if the configuration has misspelled security keys, with which no node may run.
+func (c *Config) CheckSpelling() error {
+	if len(c.Misspelled) == 0 {
+		return nil
+	}
+	var why, next []string
+	for _, u := range c.Misspelled {
+		why = append(why, u.Key+": "+u.Why)
+		next = append(next, u.Key+": "+u.Next+".")
+	}
+	return &agentapi.Error{What: "the configuration is refused", Why: strings.Join(why, "; "), Next: strings.Join(next, " "), Field: c.Misspelled[0].Key}
 }
 
 // isGuarded reports whether a top-level key protects data or restricts access.

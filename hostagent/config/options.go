@@ -174,7 +174,7 @@ func (c *Config) omitInvalid(o agentapi.Options) bool {
 }
 
 // omitInvalidOptions removes the invalid values of check_update_interval, log_rotate_duration, telemetry and
-// http_config.response_headers, with a warning. Earlier releases ignored these keys, so a file with such a value must still start.
+// http_config.response_headers, with a warning. These keys only shape what a node emits, and Consul starts with most such values.
 func (c *Config) omitInvalidOptions() {
 	invalid := c.omitInvalid
 	if invalid(agentapi.Options{LogRotateDuration: c.LogRotateDuration}) {

@@ -4,6 +4,7 @@
 package config
 
 import (
+	"cmp"
 	"regexp"
 	"slices"
 	"strconv"
@@ -18,9 +19,17 @@ import (
 // nameOrAddress matches the characters of host names, and of addresses with a port or zone.
 var nameOrAddress = regexp.MustCompile(`^[\w.:%/=\[\]-]*$`)
 
-// checkPlausible returns an error for the first value that cannot work, although Config accepts it, as earlier releases did.
-// Config must have resolved the address templates.
-func (f *File) checkPlausible() error {
+// checkValues is CheckPlausible for holdfast validate. It also refuses a malformed entry of retry_join, which an engine ignores
+// as Consul does.
+func (f *File) checkValues() error {
+	if slices.ContainsFunc(f.RetryJoin, func(entry string) bool { return joinentry.Check(entry) != nil }) {
+		return cmp.Or(f.CheckPlausible(), f.checkJoin())
+	}
+	return f.CheckPlausible()
+}
+
+// CheckPlausible returns an error for the first value that cannot work. Config must have resolved the address templates.
+func (f *File) CheckPlausible() error {
 	texts := [][2]string{
 		{"bind_addr", f.BindAddr}, {"advertise_addr", f.AdvertiseAddr}, {"domain", f.Domain}, {"datacenter", f.Datacenter}, {"cluster.name", f.Cluster.Name},
 	}
@@ -30,11 +39,6 @@ func (f *File) checkPlausible() error {
 			return refuse(t[0], t[1], invalid, remove)
 		}
 	}
-	for _, entry := range f.RetryJoin {
-		if joinentry.Check(entry) != nil {
-			return f.checkJoin()
-		}
-	}
 	for _, host := range f.HTTPHosts {
 		if err := agentapi.CheckHTTPHost(host); err != nil {
 			return refuse("http_hosts", host, err.Error(), "Specify the name that clients use, without scheme or port, such as kv.example.com.")
@@ -42,7 +46,7 @@ func (f *File) checkPlausible() error {
 	}
 	const usePort = "Use a number from 1 to 65535."
 	switch {
-	case f.Ports.Server < 0 || f.Ports.Server > 65535:
+	case f.Ports.Server < 0 && (!f.likeConsul() || !f.isClient()), f.Ports.Server > 65535: // a client of Consul may disable that port
 		return refuse("ports.server", strconv.Itoa(f.Ports.Server), "not a port", usePort)
 	case f.Ports.HTTP > 65535:
 		return refuse("ports.http", strconv.Itoa(f.Ports.HTTP), "not a port", usePort)

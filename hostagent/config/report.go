@@ -65,7 +65,7 @@ func (in Input) Validate(complete func(*Source) (*Config, error)) Report {
 		if loaded {
 			c, err = complete(s)
 			if c != nil {
-				err = cmp.Or(s.File.checkPlausible(), err)
+				err = cmp.Or(s.File.checkValues(), err)
 			}
 		}
 		if r.resume(&d, s, err) {

@@ -171,7 +171,6 @@ func TestUncheckedKeys(t *testing.T) {
 	}
 }
 
-// An engine accepts these values, as earlier releases did, but cannot work with them.
 func TestImplausibleValuesAreRefused(t *testing.T) {
 	for key, text := range map[string]string{
 		"advertise_addr": `advertise_addr = "10.0.0.1 10.0.0.2"`, "retry_join": `retry_join = ["10.0.0.1, 10.0.0.2"]`, "domain": `domain = "a b"`,

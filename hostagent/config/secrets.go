@@ -17,7 +17,7 @@ import (
 )
 
 // A secret KEY can also be set as KEY_file, a path, or as KEY_env, the name of an environment variable. These are separate keys
-// rather than forms of the value, because earlier releases would take such a value for the secret itself.
+// rather than forms of the value, because such a value could not be told from the secret itself.
 const (
 	fileSuffix = "_file"
 	envSuffix  = "_env"

@@ -52,8 +52,8 @@ func (f *File) isAnonymous() bool {
 }
 
 // tlsRules returns what the node tolerates: at most what Consul does with the same keys. It is stricter in two cases, both only if
-// its own certificate names its role. Without verify_server_hostname, it then expects that of servers too. And if it was upgraded,
-// it accepts no node that it refused before.
+// its own certificate names its role. Without verify_server_hostname, it then expects that of servers too. And with
+// StrictChecks, it expects that of every node.
 func (f *File) tlsRules() profile.TLSRules {
 	p := f.Profile()
 	check := f.serverNameCheck()
@@ -66,7 +66,7 @@ func (f *File) tlsRules() profile.TLSRules {
 	// Without both verify_ keys, Consul lets the holder of any certificate replicate, which is more than a client node can do.
 	rules.NamedClients = asConsul == profile.Peers{UnnamedClients: true} && !rules.GossipKey && f.denies() && !f.isClient()
 	switch {
-	case f.Upgraded:
+	case f.StrictChecks:
 		rules.Peers = profile.Peers{}
 	case check != nil:
 	case f.enrolls(): // an issued certificate says nothing about those of the servers

@@ -18,11 +18,11 @@ func TestPeersFollowTheVerifyKeys(t *testing.T) {
 	)
 	for _, tc := range []struct {
 		text           string
-		upgraded       bool
+		strictChecks   bool
 		named, unnamed profile.Peers
 	}{
 		{text: ``, named: anonymous, unnamed: all},
-		{text: ``, upgraded: true, unnamed: all},
+		{text: ``, strictChecks: true, unnamed: all},
 		{text: `verify_server_hostname = false`, named: all, unnamed: all},
 		{text: `verify_server_hostname = true`, named: anonymous, unnamed: anonymous},
 		{text: `verify_incoming = true`, named: clients, unnamed: servers},
@@ -35,7 +35,7 @@ func TestPeersFollowTheVerifyKeys(t *testing.T) {
 		{text: `tls { defaults { verify_server_hostname = true } internal_rpc { verify_server_hostname = false } }`, named: all, unnamed: all},
 	} {
 		f := acceptingFile(t, ownFiles, tc.text)
-		f.Upgraded = tc.upgraded
+		f.StrictChecks = tc.strictChecks
 		c, err := f.Config()
 		if err != nil {
 			t.Fatalf("%s: %v", tc.text, err)

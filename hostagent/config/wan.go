@@ -29,7 +29,7 @@ type WAN struct {
 
 var wanKeys = []string{"retry_join_wan", "start_join_wan", "advertise_addr_wan", "serf_wan", "ports.serf_wan"}
 
-// wan sets c.WAN. Earlier releases started with any value in these keys, so a fault only keeps the port closed, and is reported.
+// wan sets c.WAN. The local datacenter must serve without the others, so a fault only keeps the port closed, and is reported.
 func (f *File) wan(c *Config) {
 	configured := len(f.RetryJoinWAN)+len(f.StartJoinWAN) > 0 || f.hasUnknown("retry_join_wan", "start_join_wan")
 	switch {

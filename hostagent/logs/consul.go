@@ -62,25 +62,6 @@ func splitLogFile(logFile string) (dir, name string, err error) {
 	return dir, cmp.Or(name, "consul.log"), err
 }
 
-// BelongsToLogFile reports whether path is the file of log_file, one of its rotated files, or a directory above them. It compares
-// names, and follows no links.
-func BelongsToLogFile(path, logFile string) bool {
-	dir, name, err := splitLogFile(logFile)
-	if logFile == "" || err != nil {
-		return false
-	}
-	path, err = filepath.Abs(path)
-	if err != nil {
-		return false
-	}
-	const separator = string(filepath.Separator)
-	if strings.HasPrefix(filepath.Join(dir, name)+separator, path+separator) {
-		return true
-	}
-	_, rotated := (&consulFile{name: name}).rotationTime(filepath.Base(path))
-	return rotated && filepath.Dir(path) == dir
-}
-
 // affixes returns what surrounds the time in the name of a rotated file.
 func (f *consulFile) affixes() (prefix, suffix string) {
 	extension := filepath.Ext(f.name)

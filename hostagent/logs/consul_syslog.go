@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
 // syslogSockets are where systems have the socket of their syslog daemon.
@@ -19,13 +21,14 @@ var syslogSockets = []string{"/dev/log", "/var/run/syslog", "/var/run/log"}
 
 const consulFacility = "local0"
 
-// AddSyslog adds the sink of Consul's enable_syslog, whose messages name a program. It must follow AddOptions. An unknown facility
-// is replaced with the default, with a warning.
-func (c *Config) AddSyslog(program, facility string) (warnings []string) {
+// AddSyslog adds the sink of Consul's enable_syslog, whose messages name a program. It must follow AddOptions.
+func (c *Config) AddSyslog(program, facility string) error {
 	number, known := facilities[strings.ToLower(cmp.Or(facility, consulFacility))]
 	if !known {
-		number = facilities[consulFacility]
-		warnings = append(warnings, fmt.Sprintf("syslog_facility = %q is not a facility: using %s", facility, consulFacility))
+		return &agentapi.Error{
+			What: "the configuration is refused", Why: fmt.Sprintf("syslog_facility = %q: not a facility", facility),
+			Next: "Use a facility such as LOCAL0 or DAEMON.", Field: "syslog_facility",
+		}
 	}
 	found := slices.IndexFunc(syslogSockets, func(path string) bool {
 		_, err := os.Stat(path)
@@ -35,7 +38,7 @@ func (c *Config) AddSyslog(program, facility string) (warnings []string) {
 		Sink: Sink{Name: "enable_syslog", Filter: hclog.Trace, Format: c.Stderr.Format, Buffering: unbuffered},
 		Net:  "unix", Address: syslogSockets[max(found, 0)], Facility: number, program: program,
 	})
-	return warnings
+	return nil
 }
 
 // localHeader returns the header of syslog(3), which is the only one that journald parses. As in Consul, the levels info and debug

@@ -106,9 +106,6 @@ server that leaves becomes a non-voter if three other voters remain, and votes a
 // reports whether a secret is the machine's owner token, and may be nil.
 func runEngine(ctx context.Context, env *command.Env, owner func(secret string) bool, load func() (*config.Config, error)) error {
 	c, err := load()
-	if err == nil {
-		err = checkSpelling(c)
-	}
 	if _, refused := errors.AsType[*agentapi.Error](err); refused {
 		return command.ConfigError{Err: err}
 	}
@@ -141,9 +138,6 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 	}
 	for _, alert := range c.Alerts {
 		log.Error(alert)
-	}
-	for _, err := range c.Invalid {
-		log.Error("skipping an invalid definition", "error", err)
 	}
 	for _, p := range unenforcedKeys(c) {
 		log.Error(p.What, "why", p.Why, "next", p.Next)
@@ -324,7 +318,6 @@ func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
 	case *node.Pending:
 		waiting, found = server, server.Found()
 	}
-	recordSpelling(c, log)
 	recordName(c, log)
 	defer writePIDFile(c.PIDFile, log)()
 	n := withWatches{started, watcher.NewSet(pipes.dial, log.Named("watch"))}

@@ -4,6 +4,8 @@
 package daemon
 
 import (
+	"errors"
+	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
@@ -19,31 +21,32 @@ import (
 // A firewall for Consul admits only ports.serf_lan on the machine of a client node, so a new one with Consul's defaults listens
 // there. As in Consul, that holds even if ports.server is set, because servers and client nodes may share a file.
 //
-// Earlier releases used ports.server. A node that has run under one keeps it: its firewall may admit no other port, and it
+// Releases up to 0.5.0 used ports.server. A node that has run under one keeps it: its firewall may admit no other port, and it
 // would lose its sessions if it returned at another address.
 
 // gossipPortFile is an empty file in the data directory of a client node that listens on ports.serf_lan.
 const gossipPortFile = "use-serf-lan"
 
-// newNodeFile is an empty file in the data directory of a client node that no earlier release has run. Unlike gossipPortFile,
-// operators never create it.
-const newNodeFile = "consul-defaults"
-
-var firstStartFiles = []string{gossipPortFile, newNodeFile}
-
-// hasRunAsClient reports whether Holdfast has used a directory. It ignores other files, because Consul may have left them.
+// hasRunAsClient reports whether Holdfast has used a directory, or may have. It ignores other files, because Consul may have
+// left them. Releases up to 0.6.0 wrote config-checked.
 func hasRunAsClient(dir string) bool {
-	own := []string{spellingFile, nameFile, "members.json", "acl-mode.json"}
-	return slices.ContainsFunc(own, func(name string) bool { return hasFile(dir, name) })
+	return slices.ContainsFunc([]string{"config-checked", nameFile, "members.json", "acl-mode.json"}, func(name string) bool {
+		found, err := findFile(dir, name)
+		return found || err != nil
+	})
 }
 
-func hasFile(dir, name string) bool {
+// findFile reports whether a directory has a file. It returns an error if that cannot be determined.
+func findFile(dir, name string) (bool, error) {
 	_, err := os.Stat(filepath.Join(dir, name))
-	return err == nil
+	if errors.Is(err, fs.ErrNotExist) {
+		return false, nil
+	}
+	return err == nil, err
 }
 
-// mayUseGossipPort reports whether the node's directory decides its port. A node without one may have been upgraded, and its
-// configuration was not written for Consul, which requires a directory.
+// mayUseGossipPort reports whether the node's directory decides its port. The configuration of a node without one was not
+// written for Consul, which requires a directory.
 func mayUseGossipPort(c *config.Config) bool {
 	return c.Client != nil && c.Client.Dir != "" && c.Defaults != config.HoldfastDefaults
 }
@@ -51,22 +54,8 @@ func mayUseGossipPort(c *config.Config) bool {
 // clientPort chooses the port at which a client node accepts other nodes.
 type clientPort struct {
 	// once keeps a reload from reading the data disk, which may hang.
-	once          sync.Once
-	gossip, fresh bool
-}
-
-func (p *clientPort) read(dir string) {
-	p.once.Do(func() {
-		unused := !hasRunAsClient(dir)
-		p.gossip = unused || hasFile(dir, gossipPortFile)
-		p.fresh = unused || hasFile(dir, newNodeFile)
-	})
-}
-
-// isNew reports whether the node with this directory has never run under an earlier release.
-func (p *clientPort) isNew(dir string) bool {
-	p.read(dir)
-	return p.fresh
+	once   sync.Once
+	gossip bool
 }
 
 // choose moves a new client node to ports.serf_lan, unless that is disabled.
@@ -74,7 +63,10 @@ func (p *clientPort) choose(c *config.Config) {
 	if !mayUseGossipPort(c) {
 		return
 	}
-	p.read(c.Client.Dir)
+	p.once.Do(func() {
+		recorded, _ := findFile(c.Client.Dir, gossipPortFile)
+		p.gossip = recorded || !hasRunAsClient(c.Client.Dir)
+	})
 	if !p.gossip || c.Listeners.Gossip == "" {
 		return
 	}
@@ -84,19 +76,19 @@ func (p *clientPort) choose(c *config.Config) {
 	c.Ignored["ports.server"] = "this client node listens only on ports.serf_lan, unless that is -1"
 }
 
-// recordClientPort creates firstStartFiles in a new directory. It must return before the node writes anything else there.
+// recordClientPort creates gossipPortFile and consulChecksFile in a new directory. It must return before the node writes anything else there.
 func recordClientPort(c *config.Config, log hclog.Logger) {
 	if !mayUseGossipPort(c) || hasRunAsClient(c.Client.Dir) {
 		return
 	}
-	for _, name := range firstStartFiles {
+	for _, name := range []string{gossipPortFile, consulChecksFile} {
 		file := filepath.Join(c.Client.Dir, name)
 		err := vfs.OS{}.MkdirAll(c.Client.Dir)
 		if err == nil {
 			err = vfs.WriteFileAtomic(vfs.OS{}, file, nil)
 		}
 		if err != nil {
-			log.Warn("could not record that the node is new: create this empty file, or the next start may use the port and checks of 0.5.0", "file", file, "error", err)
+			log.Warn("could not record that the node is new: create this empty file, or the next start may use ports.server and stricter checks", "file", file, "error", err)
 		}
 	}
 }

@@ -58,13 +58,10 @@ func TestClientNodeKeepsItsPort(t *testing.T) {
 			if c.Client.Advertise != "127.0.0.1:"+tc.want {
 				t.Errorf("%s: the %s start advertises %s, want port %s", tc.name, start, c.Client.Advertise, tc.want)
 			}
-			if upgraded := (&loader{}).upgraded(&config.File{Server: new(false), DataDir: dir}); upgraded != strings.HasPrefix(tc.name, "upgraded") {
-				t.Errorf("%s: at the %s start, it keeps the former checks: %t", tc.name, start, upgraded)
+			if strict := hasStrictChecks(&config.File{Server: new(false), DataDir: dir}); strict != strings.HasPrefix(tc.name, "upgraded") {
+				t.Errorf("%s: at the %s start, it has the strict checks: %t", tc.name, start, strict)
 			}
 			recordClientPort(c, hclog.NewNullLogger())
-			if tc.files == nil && start == "first" && mayBeUpgraded(c) {
-				t.Errorf("%s: the record makes it accept misspelled keys", tc.name)
-			}
 			create("members.json")
 		}
 	}

@@ -8,18 +8,13 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/hashicorp/go-hclog"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
-// A server keeps the defaults of its first start, also if it has found its cluster only later. The test fails if initStores
-// does not record them, or if store.Assign drops them.
-func TestStoreDefaults(t *testing.T) {
+func TestDefaultsDoNotDependOnTheStore(t *testing.T) {
 	load := func(dir, failover, retention string) *config.Config {
 		return loadFlags(t, "-hcl", fmt.Sprintf("stores = [{ path = %q }, { path = %q }]\n%s\nbackup {\ndestination = \"file:///backup\"\n%s\n}",
 			filepath.Join(dir, "1"), filepath.Join(dir, "2"), failover, retention))
@@ -40,23 +35,9 @@ func TestStoreDefaults(t *testing.T) {
 	if c, err := flags.load(); err != nil || c.WALFailover.Mode != options.AmongStores {
 		t.Errorf("holdfast start gets %+v, %v", c, err)
 	}
-	found := nodeConfig(first, "test", nil)
-	first.Cluster.ID = ""
-	if err := initStores(first, hclog.NewNullLogger()); err != nil {
-		t.Fatal(err)
-	}
-	if err := assignStores(&node.Config{Cluster: found.Cluster, ClusterID: found.ClusterID, Node: found.Node, NodeID: found.NodeID, Stores: found.Stores}); err != nil {
-		t.Fatal(err)
-	}
-	expect("a restart", load(dir, "", ""), options.AmongStores, "168h")
 
-	dir = t.TempDir()
-	if err := store.Create(filepath.Join(dir, "1"), store.Identity{Cluster: found.Cluster, ClusterID: found.ClusterID, Node: found.Node}); err != nil {
+	if err := store.Create(filepath.Join(dir, "1"), store.Identity{Cluster: first.Cluster.Name, ClusterID: first.Cluster.ID, Node: first.Node}); err != nil {
 		t.Fatal(err)
 	}
-	upgraded := load(dir, "", "")
-	expect("a store of an earlier release", upgraded, options.Disabled, "")
-	if !nodeConfig(upgraded, "test", nil).Failover.SpareDisk {
-		t.Error("the status would not report that the second store is unused")
-	}
+	expect("an older store", load(dir, "", ""), options.AmongStores, "168h")
 }

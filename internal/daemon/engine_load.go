@@ -26,9 +26,11 @@ type loader struct {
 	// devDir is the data directory of -dev, unless one is configured.
 	devDir string
 	// first makes only the first load create devDir, because a reload cannot change the data directory.
-	first    sync.Once
-	defaults storeDefaults
-	port     clientPort
+	first sync.Once
+	// readStrict keeps a reload from reading the data disk, which may hang, and strict is what it has read.
+	readStrict sync.Once
+	strict     bool
+	port       clientPort
 }
 
 func newLoader(env *command.Env, flags *flag.FlagSet, defaults config.Defaults) *loader {
@@ -95,15 +97,11 @@ func (l *loader) load() (*config.Config, error) {
 		return nil, err
 	}
 	c, err := l.complete(said)
+	if err == nil {
+		err = cmp.Or(said.File.CheckPlausible(), cmp.Or(c.Invalid...), c.CheckSpelling())
+	}
 	if err != nil {
 		return nil, said.Placed(err)
-	}
-	for i, err := range c.Invalid {
-		// Earlier releases of holdfast engine started despite invalid definitions, so that command skips them. With other
-		// defaults, an invalid definition is an error.
-		if c.Invalid[i] = said.Placed(err); c.Defaults != config.HoldfastDefaults {
-			return nil, c.Invalid[i]
-		}
 	}
 	if err := addDeclaredTokens(c); err != nil {
 		return nil, err
@@ -128,8 +126,11 @@ func (l *loader) completeWith(said *config.Source, build func(*config.File) (*co
 	file.ConvertLog = file.ConvertLog || l.convert
 	file.LogConfigFile = cmp.Or(l.logFile, file.LogConfigFile)
 	file.DataDir = cmp.Or(file.DataDir, l.devDir)
-	l.defaults.fill(file)
-	file.Upgraded = l.input.AcceptExposure && l.upgraded(file)
+	fillDefaults(file)
+	if l.input.AcceptExposure {
+		l.readStrict.Do(func() { l.strict = hasStrictChecks(file) })
+		file.StrictChecks = l.strict
+	}
 	report := said.Running()
 	c, err := build(file)
 	if err != nil {
@@ -153,14 +154,6 @@ func (l *loader) completeWith(said *config.Source, build func(*config.File) (*co
 		c.Warnings = append(c.Warnings, "development mode: all data is deleted when the engine exits")
 	}
 	return c, nil
-}
-
-// upgraded reports whether a node with Consul's defaults may have run under 0.5.0 or earlier.
-func (l *loader) upgraded(f *config.File) bool {
-	if f.Server != nil && !*f.Server {
-		return f.DataDir == "" || !l.port.isNew(f.DataDir)
-	}
-	return l.defaults.current.StrictProfile
 }
 
 // dropUnsupportedWatches removes the watches of the types that only Consul serves, with a warning.

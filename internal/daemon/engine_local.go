@@ -6,7 +6,6 @@ package daemon
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"sort"
@@ -116,10 +115,7 @@ func reloadLocal(ctx context.Context, c, next *config.Config, n withWatches, log
 	if c.Access.ACLs == next.Access.ACLs { // otherwise the tokens belong to settings that need a restart
 		n.ReloadTokens(restrictionsOf(next).ACL)
 	}
-	err := errors.Join(next.Invalid...)
-	if err == nil {
-		err = n.SetDefinitions(ctx, definitionsOf(next))
-	}
+	err := n.SetDefinitions(ctx, definitionsOf(next))
 	if err == nil {
 		err = n.setWatches(next)
 	}

@@ -199,16 +199,10 @@ func restrictionsOf(c *config.Config) node.Restrictions {
 	}
 }
 
-// unenforcedKeys describes the security keys that an engine on loopback starts without, and the misspelled ones that an
-// upgraded engine starts with.
+// unenforcedKeys describes the security keys that an engine on loopback starts without.
 func unenforcedKeys(c *config.Config) (all []api.Problem) {
 	for _, u := range c.Unenforced {
 		all = append(all, api.Problem{Kind: string(health.Unenforced), What: "the security setting " + u.Key + " is not enforced", Why: u.Why, Next: u.Next})
-	}
-	for _, u := range c.Misspelled {
-		all = append(all, api.Problem{
-			Kind: string(health.Unenforced), What: "the setting " + u.Key + " is not enforced", Why: u.Why, Next: u.Next + ", and restart the engine",
-		})
 	}
 	return all
 }

@@ -4,7 +4,6 @@
 package daemon
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -111,7 +110,7 @@ func checkReload(c *config.Config, read nextConfig) error {
 	if read.err != nil {
 		return read.err
 	}
-	return cmp.Or(c.CheckRenumbering(read.config), checkNewSpelling(c, read.config))
+	return c.CheckRenumbering(read.config)
 }
 
 // reload applies the settings that can change at run time, and logs those that require a restart. If that is all that

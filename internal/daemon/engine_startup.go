@@ -22,7 +22,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/datadir"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/defaults"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/sockerr"
 )
 
@@ -105,7 +104,7 @@ func initStores(c *config.Config, log hclog.Logger) error {
 		if !errors.Is(err, store.ErrNoIdentity) {
 			continue // node.Start validates an existing store
 		}
-		id := store.Identity{Cluster: c.Cluster.Name, ClusterID: c.Cluster.ID, Node: c.Node, NodeID: c.NodeID, StoreID: uuid.NewString(), Defaults: defaults.Generation}
+		id := store.Identity{Cluster: c.Cluster.Name, ClusterID: c.Cluster.ID, Node: c.Node, NodeID: c.NodeID, StoreID: uuid.NewString(), Defaults: consulChecksVersion}
 		if err := store.CreateBeside(s.Path, id, unrelatedEntries(s.Path)); err != nil {
 			return err
 		}

@@ -4,11 +4,11 @@
 package daemon
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
 	"os"
-	"path/filepath"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -116,16 +116,10 @@ func readLogs(c *config.Config) (sinks *logs.Config, err error) {
 		if c.Review.Profile == profile.Consul { // the rules of syslog daemons select by this name
 			program = profile.ConsulName
 		}
-		warnings = append(warnings, sinks.AddSyslog(program, c.SyslogFacility)...)
+		err = cmp.Or(err, sinks.AddSyslog(program, c.SyslogFacility))
 	}
 	c.Warnings = append(c.Warnings, warnings...)
 	return sinks, err
-}
-
-// logEntries returns a function that reports whether an entry of dir belongs to log_file. The log is opened first, so such an entry
-// does not show that the directory was used.
-func logEntries(c *config.Config, dir string) func(name string) bool {
-	return func(name string) bool { return logs.BelongsToLogFile(filepath.Join(dir, name), c.LogFile) }
 }
 
 // logMaxSync returns the time limit for one write to a log file. Zero disables the limit.

@@ -45,9 +45,6 @@ func TestLogFileInTheDataDirectory(t *testing.T) {
 			}
 		}
 		args := []string{"-data-dir", dir, "-log-file", dir + tc.logFile, "-node", "a", "-retry-join", "127.0.0.2"}
-		if used := mayBeUpgraded(loadFlags(t, append(args, "-server=false")...)); tc.want == nil && used {
-			t.Errorf("%s with %v: a new client node would start with a misspelled security key", tc.logFile, tc.files)
-		}
 		c := loadFlags(t, append(args, "-server", "-bootstrap-expect", "3")...)
 		for start := range 2 { // both precede the bootstrap
 			if err := checkStores(c); !errors.Is(err, tc.want) {

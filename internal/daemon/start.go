@@ -83,7 +83,6 @@ type start struct {
 	failover, listen, advertise, http, https     string
 	cluster, level, cache, locality, certs, logs string
 	insecure                                     bool
-	defaults                                     storeDefaults
 }
 
 func (s *start) load() (*config.Config, error) {
@@ -91,7 +90,7 @@ func (s *start) load() (*config.Config, error) {
 	if err != nil {
 		return nil, err
 	}
-	s.defaults.fill(f)
+	fillDefaults(f)
 	c, err := complete(f)
 	if err != nil {
 		return nil, err

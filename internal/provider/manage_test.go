@@ -132,7 +132,7 @@ func TestFileKeepsFormerDefaults(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		c := &manage.Cluster{Want: read.Spec, Omitted: read.Omitted, Binary: "/bin/sh", Open: func(l spec.Location) (platform.Platform, error) {
+		c := &manage.Cluster{Want: read.Spec, Binary: "/bin/sh", Open: func(l spec.Location) (platform.Platform, error) {
 			return &farmPlatform{farm: f, machines: l.Machines}, nil
 		}}
 		return c, c.Plan(t.Context())

@@ -63,7 +63,7 @@ func (o *fileOptions) read(args []string) (*manage.Cluster, []problem.Error, err
 	if err != nil {
 		return nil, nil, err
 	}
-	c := &manage.Cluster{Want: f.Spec, Omitted: f.Omitted, Binary: f.Spec.Binary, Secrets: f.Secrets, Certificates: f.Certificates, Open: o.access.open(), Create: f.Create, Update: f.Update, Delete: f.Delete}
+	c := &manage.Cluster{Want: f.Spec, Binary: f.Spec.Binary, Secrets: f.Secrets, Certificates: f.Certificates, Open: o.access.open(), Create: f.Create, Update: f.Update, Delete: f.Delete}
 	if c.Binary == "" {
 		if runtime.GOOS != "linux" {
 			return nil, nil, command.Refuse("the nodes cannot run this binary, which is for "+runtime.GOOS, "Set binary in the cluster file to a holdfast for Linux.")

@@ -233,7 +233,7 @@ const (
 // HTTPSPort is the default port of the HTTP API over TLS.
 const HTTPSPort = 8501
 
-// New returns a configuration with all defaults set, except those of spec.Omitted.
+// New returns a configuration with all defaults set, except those of Omitted.
 func New() Cluster {
 	c := Cluster{
 		Ports: Ports{Server: 8300, HTTP: 8500, HTTPS: new(int64(HTTPSPort))}, Stores: make([]Store, 1),

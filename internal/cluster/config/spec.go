@@ -22,17 +22,30 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Omitted returns the attributes that the configuration leaves to the defaults of its cluster.
-func (c Cluster) Omitted(source Source) spec.Omitted {
+// Omitted names the attributes that a configuration leaves to package defaults.
+type Omitted struct {
+	FailoverMode bool
+	// Retention is set if backups are scheduled with neither retain_count nor retain_age.
+	Retention bool
+}
+
+// Omitted returns the attributes that the configuration leaves to package defaults.
+func (c Cluster) Omitted(source Source) Omitted {
 	omits := func(at string, zero bool) bool { return !source.Set[at] || (zero && source.ZeroIsUnset) }
-	omitted := spec.Omitted{FailoverMode: omits("wal_failover.mode", c.WALFailover.Mode == "") && !slices.Contains(source.Unknown, "wal_failover")}
+	omitted := Omitted{FailoverMode: omits("wal_failover.mode", c.WALFailover.Mode == "") && !slices.Contains(source.Unknown, "wal_failover")}
 	if b := c.Backup; b != nil {
 		omitted.Retention = omits("backup.retain_count", b.RetainCount == 0) && omits("backup.retain_age", deref(b.RetainAge) == "")
 	}
 	return omitted
 }
 
-// Spec converts the configuration to a spec. Without a failover mode, it has that of a new cluster. Any error is a
+// DefaultMode returns the failover mode of a cluster whose configuration names none.
+func DefaultMode(stores int) string {
+	const sideDisk = true // every platform gives each server one
+	return defaults.FailoverMode(stores, sideDisk)
+}
+
+// Spec converts the configuration to a spec. Without a failover mode, it has the default. Any error is a
 // *problem.Error.
 func (c Cluster) Spec() (spec.Cluster, error) {
 	where, err := c.Location()
@@ -69,7 +82,7 @@ func (c Cluster) Spec() (spec.Cluster, error) {
 	for _, s := range c.Stores {
 		d.Stores = append(d.Stores, spec.Store{SizeGB: s.Disk.SizeGB, FileSystem: s.FileSystem, Attrs: s.Attrs})
 	}
-	d.FailoverMode = cmp.Or(d.FailoverMode, spec.DefaultMode(len(d.Stores), defaults.Current{}))
+	d.FailoverMode = cmp.Or(d.FailoverMode, DefaultMode(len(d.Stores)))
 	for name, n := range c.Nodes {
 		reboot := platform.Triggers{Cluster: platform.TriggerOf(c.RebootTrigger), Node: platform.TriggerOf(deref(n.RebootTrigger))}
 		if n.Client() {

@@ -27,7 +27,7 @@ func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, a
 	if p.seen == nil || len(p.Errors) > 0 {
 		return nil, errors.New("a plan with errors cannot be applied")
 	}
-	w := &run.Apply{Platform: p.seen.at, ID: p.seen.ID, Binary: p.binary, Want: c.Want, Omitted: c.Omitted, Plan: p.Operations, Secrets: c.Secrets, Certificates: c.Certificates, Step: step}
+	w := &run.Apply{Platform: p.seen.at, ID: p.seen.ID, Binary: p.binary, Want: c.Want, Plan: p.Operations, Secrets: c.Secrets, Certificates: c.Certificates, Step: step}
 	fallback, given := change, c.Update
 	switch p.Action {
 	case Create:

@@ -32,8 +32,6 @@ const (
 // Cluster is the desired state of a cluster, with the inputs needed to apply it.
 type Cluster struct {
 	Want spec.Cluster
-	// Omitted names the attributes of Want that the file leaves to their defaults. Plan adapts them to an existing cluster.
-	Omitted spec.Omitted
 	// Binary is the path of the binary that the nodes run, unless Want.BinaryVersion keeps the installed one.
 	Binary  string
 	Secrets agentapi.Secrets

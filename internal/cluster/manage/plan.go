@@ -71,7 +71,6 @@ func (c *Cluster) Plan(ctx context.Context) *Plan {
 		}
 		return p
 	}
-	c.Want = c.Want.WithDefaults(c.Omitted, p.seen.Current.Current())
 	p.binary, err = c.binaries(p.seen).For(ctx, c.Want)
 	switch {
 	case err != nil:
@@ -211,7 +210,7 @@ func (c *Cluster) planChanges(ctx context.Context, p *Plan) {
 // update describes the change from the observed cluster to the configuration. planOwnership must have run.
 func (c *Cluster) update(p *Plan) plan.Update {
 	s := p.seen
-	u := plan.Update{ID: s.ID, Old: s.Current, Want: c.Want, Omitted: c.Omitted, Known: s.known(), Created: s.nodesWithData(), OwnershipChanged: len(p.Changes) > 0,
+	u := plan.Update{ID: s.ID, Old: s.Current, Want: c.Want, Known: s.known(), Created: s.nodesWithData(), OwnershipChanged: len(p.Changes) > 0,
 		Setup: s.unfinished() && c.Want.NeedsSetup() || len(s.Nodes.AwaitingSetup()) > 0}
 	if u.Old.Settings == nil { // no engine could be queried
 		u.Old.Settings = c.Want.Settings

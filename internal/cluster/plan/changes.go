@@ -57,7 +57,7 @@ func Refusals(old, want spec.Cluster, known map[string]Known) []problem.Error {
 		changed(at+"filesystem", old.Stores[i].FileSystem, want.Stores[i].FileSystem, "it would be recreated, and the store's data would be lost")
 	}
 
-	return slices.Concat(all, present(spec.CheckACLSettingsKept(old.Settings, want.Settings)), spec.UnsafeOptions(old, want), checkRoleChanges(old, want), checkMovedToPool(old, want),
+	return slices.Concat(all, present(spec.CheckSettingsKept(old.Settings, want.Settings)), spec.UnsafeOptions(old, want), checkRoleChanges(old, want), checkMovedToPool(old, want),
 		present(mayLeave(old, want), mayRelocate(old, want, known), degraded(old, want, known)))
 }
 

@@ -4,10 +4,7 @@
 package plan
 
 import (
-	"fmt"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/defaults"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -27,21 +24,4 @@ func NoBackups() problem.Error {
 	return problem.Error{Field: "backup", What: "The new cluster has no backups",
 		Why:  "backup is not set, so nothing restores the data after the loss of all servers, or after a mistake that the history of keys no longer has",
 		Next: `Set backup = { destination = "gs://BUCKET/PREFIX" }, or use s3:// or file://. By default, a backup is taken every hour and kept for a week.`}
-}
-
-// failoverNotChosen returns the warning for a cluster that keeps failover disabled only because its configuration names no
-// mode, or nil.
-func failoverNotChosen(want spec.Cluster, omitted spec.Omitted) *problem.Error {
-	if !omitted.FailoverMode || want.FailoverMode != spec.Disabled {
-		return nil
-	}
-	mode := spec.DefaultMode(len(want.Stores), defaults.Current{})
-	what := "The side disks are unused"
-	if mode == spec.AmongStores {
-		what = "The logs do not fail over to the other stores"
-	}
-	return &problem.Error{Field: "wal_failover", What: what,
-		Why: "wal_failover.mode is not set, so the cluster keeps failover disabled. Writes stop while most data disks hang",
-		Next: fmt.Sprintf("Set wal_failover = { mode = %q }, the default of new clusters. The engines then restart one at a time. To remove this warning instead, set the mode to %q.",
-			mode, spec.Disabled)}
 }

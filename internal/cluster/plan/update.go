@@ -27,8 +27,6 @@ type Update struct {
 	Old, Want spec.Cluster
 	// Unknown lists the attributes that are not known until the apply. Want has previous values or placeholders for them.
 	Unknown spec.Unknown
-	// Omitted names the attributes of Want that the configuration leaves to their defaults.
-	Omitted spec.Omitted
 	// Known is the last observed state of the nodes, and Created is true for those that have been created.
 	Known   map[string]Known
 	Created map[string]bool
@@ -120,7 +118,7 @@ func Compute(u Update, seen Observation) Result {
 	base := u.baseline(seen)
 	r.Operations, r.Specs = u.Operations(seen), base.Specs(u.ID, u.Old, u.Want)
 	r.Warnings = append(r.Warnings, Notices(old, want, u.Known, r.Specs)...)
-	r.Warnings = append(r.Warnings, present(u.unknownNotice(r.Operations), ReplacementNotice(old, u.mayBeReplaced()), failoverNotChosen(want, u.Omitted))...)
+	r.Warnings = append(r.Warnings, present(u.unknownNotice(r.Operations), ReplacementNotice(old, u.mayBeReplaced()))...)
 	if seen.Nodes != nil {
 		r.Warnings = slices.Concat(r.Warnings, RepairNotice(old, want, seen.Nodes), SlowSideDisks(want, seen.Nodes))
 	}

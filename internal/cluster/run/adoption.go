@@ -14,24 +14,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/defaults"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// Adoption is the comparison of a configuration with the cluster at its location.
-type Adoption struct {
-	// Conflicts are the reasons why the configuration cannot adopt the cluster.
-	Conflicts []problem.Error
-	// Current is what the cluster runs with. It is the zero value if no server's agent reports a spec.
-	Current defaults.Current
-}
-
 // CheckAdoption compares a configuration with the specs of the agents at its location, because no Terraform state exists. It
-// runs before any machine is changed, and again once all agents respond.
-func CheckAdoption(ctx context.Context, p platform.Platform, want spec.Cluster) (Adoption, error) {
+// runs before any machine is changed, and again once all agents respond. It returns the reasons why the configuration cannot
+// adopt the cluster.
+func CheckAdoption(ctx context.Context, p platform.Platform, want spec.Cluster) ([]problem.Error, error) {
 	machines, err := p.Observe(ctx)
 	if err != nil {
-		return Adoption{}, err
+		return nil, err
 	}
 	nodes := observe.Agents(ctx, p, want.Names())
 	known := map[string]plan.Known{}
@@ -45,11 +37,11 @@ func CheckAdoption(ctx context.Context, p platform.Platform, want spec.Cluster) 
 		}
 	}
 	if told == nil {
-		return Adoption{}, nil
+		return nil, nil
 	}
 	is, err := plan.Describe(want.Name, machines, nodes)
 	if err != nil {
-		return Adoption{}, err
+		return nil, err
 	}
 	for name, n := range is.Nodes {
 		if _, answered := known[name]; !answered { // its log store is unknown, so assume that it matches
@@ -69,8 +61,7 @@ func CheckAdoption(ctx context.Context, p platform.Platform, want spec.Cluster) 
 			is.Location.Machines[c.Name] = spec.Machine{Address: host}
 		}
 	}
-	conflicts := append(plan.Refusals(is, want, known), plan.CheckAdoptedUnchanged(is, want, known)...)
-	return Adoption{Conflicts: conflicts, Current: is.Current()}, nil
+	return append(plan.Refusals(is, want, known), plan.CheckAdoptedUnchanged(is, want, known)...), nil
 }
 
 // Resumes reports whether the cluster with that ID and ownership record is a failed creation whose machines were never set up,
@@ -87,19 +78,17 @@ type MismatchError struct{ why *problem.Error }
 func (e MismatchError) Error() string { return e.why.Error() }
 func (e MismatchError) Unwrap() error { return e.why }
 
-// recheckAdoption repeats the check of the existing cluster, and returns its refusals as one MismatchError. It also
-// adapts the omitted attributes to that cluster.
+// recheckAdoption repeats the check of the existing cluster, and returns its refusals as one MismatchError.
 func (w *Apply) recheckAdoption(ctx context.Context) error {
-	found, err := CheckAdoption(ctx, w.Platform, w.Want)
+	conflicts, err := CheckAdoption(ctx, w.Platform, w.Want)
 	if err != nil {
 		return err
 	}
-	w.Want = w.Want.WithDefaults(w.Omitted, found.Current)
-	if len(found.Conflicts) == 0 {
+	if len(conflicts) == 0 {
 		return nil
 	}
-	all := found.Conflicts[0]
-	for _, p := range found.Conflicts[1:] {
+	all := conflicts[0]
+	for _, p := range conflicts[1:] {
 		all.Why += "\n" + p.Why
 	}
 	return MismatchError{&all}

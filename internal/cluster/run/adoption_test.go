@@ -96,8 +96,7 @@ func TestAdopted(t *testing.T) {
 			want := clustertest.OnMachines()
 			want.Location.Machines = maps.Clone(was.Location.Machines)
 			tc.change(&want)
-			found, err := CheckAdoption(t.Context(), p, want)
-			all := found.Conflicts
+			all, err := CheckAdoption(t.Context(), p, want)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -41,8 +41,6 @@ type Apply struct {
 	ID       string
 	Binary   string
 	Want     spec.Cluster
-	// Omitted names the attributes of Want that the apply adapts to an adopted cluster, once its agents respond.
-	Omitted spec.Omitted
 	// Plan is the approved plan. The apply stops a server only for an operation in it.
 	Plan    plan.Operations
 	Secrets agentapi.Secrets // for the provisioning steps
@@ -116,6 +114,7 @@ func (w *Apply) Converge(ctx context.Context) error {
 	if err := w.checkBinary(ctx); err != nil {
 		return err
 	}
+	w.enforceServiceTokens(ctx)
 	w.survey(ctx)
 	err = w.converge(ctx)
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, errLeaseLost) {

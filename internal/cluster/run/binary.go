@@ -42,6 +42,9 @@ func CheckBinary(ctx context.Context, p platform.Platform, id string, want spec.
 	if sum == "" || !differs && (responds || mayStart(ctx, p, id, sum)) { // the platform reports a missing binary
 		return nil
 	}
+	if p := plan.CheckServiceTokens(want, nodes); p != nil {
+		return p
+	}
 	support, err := build.Inspect(path)
 	switch {
 	case err != nil && running != nil:

@@ -66,14 +66,13 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 	}
 	if err == nil && ok {
 		looking, cancel := context.WithTimeout(ctx, adoptTimeout)
-		var found Adoption
+		var refused []problem.Error
 		if all.Unopened && Resumes(looking, p, want, id, was) {
 			all.Resumes = id
 		} else {
-			found, _ = CheckAdoption(looking, p, want) // the apply repeats the check if it fails now
+			refused, _ = CheckAdoption(looking, p, want) // the apply repeats the check if it fails now
 		}
 		cancel()
-		refused := found.Conflicts
 		if p := CheckBinary(ctx, p, id, want, binary); p != nil {
 			refused = append(refused, *p)
 		}

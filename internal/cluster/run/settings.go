@@ -12,6 +12,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // applySettings applies the configured settings, resets the others to their defaults, and opens a new cluster to clients.
@@ -25,10 +27,14 @@ func (w *Apply) applySettings(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("read the settings: %w", err)
 	}
-	have = spec.Observed(have, w.Want.Settings)
-	change := settingsChange(have, w.Want.Settings)
+	want := w.Want.Settings
+	if len(closed) == 0 && atFloor(nodes) { // opening a new cluster restricts its bootstrap
+		want = withRestrictedBootstrap(have, want)
+	}
+	have = spec.Observed(have, want)
+	change := settingsChange(have, want)
 	for _, name := range slices.Sorted(maps.Keys(change)) {
-		w.Step("%s", plan.Sets(name, plan.Setting(have, name), plan.Setting(w.Want.Settings, name)))
+		w.Step("%s", plan.Sets(name, plan.Setting(have, name), plan.Setting(want, name)))
 	}
 	if len(closed) > 0 {
 		return w.open(ctx, closed, setup, change)
@@ -45,6 +51,23 @@ func (w *Apply) applySettings(ctx context.Context) error {
 		return fmt.Errorf("set the settings: %w", err)
 	}
 	return nil
+}
+
+// atFloor reports whether the cluster accepts all settings. One that is pinned to the previous release may have a lower level.
+func atFloor(nodes observe.Nodes) bool {
+	stores := nodes[nodes.Leader()].Status.Stores
+	return len(stores) > 0 && stores[0].Level >= formatlevel.Floor
+}
+
+// withRestrictedBootstrap returns want with acl.restrict_bootstrap enabled, unless the cluster or the configuration has a value.
+// That is the default wherever host agents run, because their owner tokens can still perform the bootstrap.
+func withRestrictedBootstrap(have, want map[string]string) map[string]string {
+	if _, set := have[settings.RestrictBootstrap]; set {
+		return want
+	}
+	all := map[string]string{settings.RestrictBootstrap: "true"}
+	maps.Copy(all, want)
+	return all
 }
 
 // settingsChange returns the updates that turn the current settings (have) into the desired ones (want). A nil value resets

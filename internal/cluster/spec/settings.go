@@ -22,26 +22,38 @@ const (
 	SettingHedge     = settings.Hedge
 	SettingACL       = settings.ACL
 	SettingACLPolicy = settings.ACLDefault
+	SettingTokens    = settings.EnforceAgentTokens
 )
 
 // Observed returns those of the cluster's current settings (have) that should be compared with the configuration (want). It
-// drops ACL settings that the configuration omits: they are managed elsewhere, and omitting one must not change access
-// control.
+// drops the omitted ones that keep their values.
 func Observed[T any](have map[string]string, want map[string]T) map[string]string {
 	rest := maps.Clone(have)
 	maps.DeleteFunc(rest, func(name, _ string) bool {
 		_, wanted := want[name]
-		return !wanted && strings.HasPrefix(name, settings.ACLPrefix)
+		return !wanted && keptIfOmitted(name)
 	})
 	return rest
 }
 
-// CheckACLSettingsKept returns an error if want omits an ACL setting that old has.
-func CheckACLSettingsKept(old, want map[string]string) *problem.Error {
+// keptIfOmitted reports whether a setting keeps its value if the configuration omits it. An omission must neither change access
+// control, nor start to record the old values of keys in a cluster whose servers have disabled that during an upgrade.
+func keptIfOmitted(name string) bool {
+	return strings.HasPrefix(name, settings.ACLPrefix) || name == settings.History
+}
+
+// CheckSettingsKept returns an error if want omits a setting of old that would then keep its value, although the user may expect
+// its default.
+func CheckSettingsKept(old, want map[string]string) *problem.Error {
 	for _, name := range slices.Sorted(maps.Keys(old)) {
-		if _, wanted := want[name]; !wanted && strings.HasPrefix(name, settings.ACLPrefix) {
+		switch _, wanted := want[name]; {
+		case wanted:
+		case strings.HasPrefix(name, settings.ACLPrefix):
 			return &problem.Error{Field: "settings", What: "An ACL setting cannot be removed", Why: fmt.Sprintf("settings[%q] was %q: without it, the intended access control is ambiguous", name, old[name]),
 				Next: "Restore it, or set the value explicitly, such as \"false\" for acl.enabled."}
+		case name == settings.History && old[name] == "false":
+			return &problem.Error{Field: "settings", What: "Removing the setting does not enable the history", Why: fmt.Sprintf(`settings[%q] was "false", and keeps its value if it is omitted`, name),
+				Next: `Restore it, or set it to "true" to enable the history.`}
 		}
 	}
 	return nil

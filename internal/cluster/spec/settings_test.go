@@ -55,10 +55,26 @@ func TestACLSettings(t *testing.T) {
 	if Observed(nil, have) != nil {
 		t.Error("unobserved settings: got a map, want nil")
 	}
-	if p := CheckACLSettingsKept(have, map[string]string{SettingACL: "false"}); p == nil || !strings.Contains(p.Error(), SettingACLPolicy) {
+	if p := CheckSettingsKept(have, map[string]string{SettingACL: "false"}); p == nil || !strings.Contains(p.Error(), SettingACLPolicy) {
 		t.Errorf("with an ACL setting omitted: got %v, want an error that names it", p)
 	}
-	if p := CheckACLSettingsKept(have, map[string]string{SettingACL: "false", SettingACLPolicy: "deny"}); p != nil {
+	if p := CheckSettingsKept(have, map[string]string{SettingACL: "false", SettingACLPolicy: "deny"}); p != nil {
 		t.Errorf("with no ACL setting omitted: got %v, want nil", p)
+	}
+}
+
+// The servers of an older cluster store "false" during their upgrade. The apply must not reset that.
+func TestOmissionDoesNotEnableTheHistory(t *testing.T) {
+	off := map[string]string{settings.History: "false"}
+	if got := Observed(off, map[string]string{}); len(got) > 0 {
+		t.Errorf("an apply would reset %v", got)
+	}
+	if got := Observed(off, map[string]string{settings.History: "true"}); got[settings.History] != "false" {
+		t.Errorf("a plan that enables the history compares it with %v", got)
+	}
+	for was, refused := range map[string]bool{"false": true, "true": false} {
+		if p := CheckSettingsKept(map[string]string{settings.History: was}, nil); (p != nil) != refused {
+			t.Errorf("removing %s gives %v", was, p)
+		}
 	}
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // Consul's nodes take verify_server_hostname from the server that enrolls them, so their files often omit it. A node here
-// takes it from that server's certificate, which also works with servers of earlier releases.
+// takes it from that server's certificate.
 
 // serverCheckFile is an empty file that exists if the node was enrolled by a server whose certificate has a server's name.
 func serverCheckFile(d pki.Dir) string { return filepath.Join(string(d), "verify-server-hostname") }

@@ -17,7 +17,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/defaults"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -25,14 +24,11 @@ import (
 func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	defer r.env.ForgetClusters()
 	var m model.Cluster
-	// The omitted attributes get the defaults of a new cluster, unless the apply adopts one.
-	hidden := model.PlanOmitted(ctx, req.Config, &req.Plan, defaults.Current{}, &resp.Diagnostics)
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
 	w := r.newApply(ctx, &m, req.Config, existing{mayAdopt: true}, &resp.Diagnostics)
 	if w == nil {
 		return
 	}
-	w.Omitted = hidden
 	defer recordApplied(ctx, w, resp.Private, &resp.Diagnostics)
 	defer r.env.SaveHostKeys(ctx, w.Want.Location, resp.Private, &resp.Diagnostics)
 	fallback := createTimeout
@@ -66,11 +62,10 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 			fail(*p)
 			return
 		}
-		var found run.Adoption
+		var refused []problem.Error
 		if !run.Resumes(limited, w.Platform, w.Want, w.ID, was) {
-			found, err = run.CheckAdoption(limited, w.Platform, w.Want)
+			refused, err = run.CheckAdoption(limited, w.Platform, w.Want)
 		}
-		refused := found.Conflicts
 		if err != nil {
 			refused = append(refused, problem.From("The cluster cannot be created here", err, "This step changed nothing."))
 		}
@@ -152,7 +147,6 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	// reports any other value as a provider bug. The next refresh shows the actual values.
 	m.Settings = plannedSettings(ctx, req.Plan, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
-	model.RecordOmitted(ctx, &resp.State, hidden, w.Want, &resp.Diagnostics)
 	if failure != nil {
 		fail(*failure)
 	}

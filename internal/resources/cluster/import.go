@@ -5,7 +5,9 @@ package cluster
 
 import (
 	"context"
+	"maps"
 	"regexp"
+	"slices"
 	"strings"
 
 	"github.com/hashicorp/terraform-plugin-framework/path"
@@ -17,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // projectClusterRE matches PROJECT/CLUSTER, the short import ID of a Compute Engine cluster.
@@ -73,15 +76,13 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	set("pending", []string{})
 	set("endpoints", map[string]string{})
 	set("ready_nodes", []string{})
-	if d.Settings[restrictBootstrap] == "true" {
-		delete(d.Settings, restrictBootstrap)
-	}
+	maps.DeleteFunc(d.Settings, func(name, value string) bool { return value == "true" && slices.Contains(setUndeclared, name) })
 	if len(d.Settings) > 0 {
 		set("settings", d.Settings)
 	}
 	setIdentity(ctx, resp.Identity, where, &resp.Diagnostics)
 }
 
-// restrictBootstrap is set in every new cluster, also if its configuration omits it. In an imported state, it would
-// appear as an ACL setting that the configuration removes.
-const restrictBootstrap = "acl.restrict_bootstrap"
+// setUndeclared are the settings that an apply or an upgrade sets to "true", also if the configuration omits them. In an imported
+// state, they would look as if they had been removed from the configuration.
+var setUndeclared = []string{settings.RestrictBootstrap, settings.EnforceAgentTokens, settings.ExactRules, settings.History}

@@ -23,7 +23,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/omitted"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/defaults"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -33,9 +32,8 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	resp.Diagnostics.Append(omitted.Warnings(req.Plan.Raw, req.State.Raw)...)
 	r.env.PinHostKeys(ctx, req.Private, &resp.Diagnostics)
 	if req.State.Raw.IsNull() { // a new cluster: all computed attributes are unknown
-		left := planOmitted(ctx, &req, resp, defaults.Current{})
+		planOmitted(ctx, &req, resp, 0)
 		r.planNew(ctx, req, resp)
-		model.HideOmitted(ctx, &resp.Plan, left, &resp.Diagnostics)
 		return
 	}
 	spelling.Keep(ctx, &req, resp)
@@ -55,7 +53,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		return
 	}
 	old, _ := was.Desired(ctx, &resp.Diagnostics) // a state has no unknown values
-	left := planOmitted(ctx, &req, resp, old.Current())
+	planOmitted(ctx, &req, resp, len(old.Stores))
 	var m model.Cluster
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
 	if resp.Diagnostics.HasError() {
@@ -84,7 +82,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		return
 	}
 	c := newChange(m.ID.ValueString(), old, want, effective.Of(ctx, &was, &resp.Diagnostics))
-	c.Unknown, c.Omitted = unknown, left
+	c.Unknown = unknown
 	resp.Diagnostics.Append(was.ReadyNodes.ElementsAs(ctx, &c.Ready, false)...)
 	if !c.MachinesUnknown() {
 		r.reexamine(ctx, c.ID, old, c.Observable(), rec.Baseline, &mine)
@@ -123,11 +121,10 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	r.planUpdate(ctx, c, &m, &was, req, resp)
 }
 
-// planOmitted completes the plan in both req and resp with the defaults of the cluster that runs with current.
-func planOmitted(ctx context.Context, req *resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse, current defaults.Current) spec.Omitted {
-	left := model.PlanOmitted(ctx, req.Config, &req.Plan, current, &resp.Diagnostics)
+// planOmitted completes the plan in both req and resp with model.PlanOmitted.
+func planOmitted(ctx context.Context, req *resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse, stores int) {
+	model.PlanOmitted(ctx, req.Config, &req.Plan, stores, &resp.Diagnostics)
 	resp.Plan.Raw = req.Plan.Raw
-	return left
 }
 
 // planUpdate plans a change, and converts the result to attributes and diagnostics.

@@ -37,9 +37,7 @@ const maxFile = 16 << 20
 
 // Cluster is the content of a configuration file.
 type Cluster struct {
-	// Spec has the defaults of a new cluster for the attributes in Omitted.
-	Spec    spec.Cluster
-	Omitted spec.Omitted
+	Spec spec.Cluster
 	// Secrets holds the secrets of the provisioning steps, the gossip key and the DNS token.
 	Secrets agentapi.Secrets
 	// Certificates holds the certificates from an external CA, by node.
@@ -161,8 +159,9 @@ func (f *filler) check(d *document, c *Cluster) {
 	if c.Spec, err = d.Spec(); err != nil && len(f.problems) == 0 {
 		f.problems = Problems{problem.Of(err)}
 	}
-	c.Omitted = d.Omitted(source)
-	c.Spec = c.Spec.WithDefaults(c.Omitted, defaults.Current{})
+	if c.Spec.Backup != nil && d.Omitted(source).Retention {
+		c.Spec.Backup.RetainAge = defaults.RetainAge
+	}
 }
 
 // sortedProblems returns the problems in file order, each with its line number.

@@ -85,8 +85,8 @@ func Schema(ctx context.Context) schema.Schema {
 				Attributes: map[string]schema.Attribute{"mode": schema.StringAttribute{
 					Optional: true, Computed: true,
 					MarkdownDescription: "`side-disk`: fail over to the side disk; the default with one store. `among-stores`: each store's log fails over to the " +
-						"next store; the default with two or more. `disabled`: writes wait for the disk; a cluster in this mode keeps it if the attribute is " +
-						"omitted. A change causes a rolling restart, and first drains the previous failover directory. To toggle failover without a " +
+						"next store; the default with two or more. `disabled`: writes wait for the disk. " +
+						"A change causes a rolling restart, and first drains the previous failover directory. To toggle failover without a " +
 						"restart, see `settings`.",
 				}},
 			},
@@ -94,7 +94,7 @@ func Schema(ctx context.Context) schema.Schema {
 				ElementType: types.StringType, Optional: true,
 				MarkdownDescription: "Cluster settings by name. They are replicated and change without a restart. The map is authoritative: a setting changed " +
 					"outside Terraform shows as drift, and the next apply restores it. An omitted setting has its default, except that " +
-					"omitted ACL settings keep their values. Once set, an ACL setting cannot be removed from the map. " +
+					"ACL settings and `kv.history.enabled` keep their values. Once set, an ACL setting cannot be removed from the map. " +
 					"[Settings](https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/docs/reference/settings.md#all-settings) has their names, values and defaults.",
 			},
 			"backup": backupAttribute(),

@@ -43,8 +43,7 @@ func backupAttribute() schema.Attribute {
 			},
 			"retain_age": schema.StringAttribute{
 				Optional: true, Computed: true,
-				MarkdownDescription: "Also keep backups younger than this, such as `720h` (30 days). Default: `168h`, a week, unless `retain_count` is set " +
-					"or the schedule is [from an earlier release](../guides/upgrades.md#defaults-of-upgraded-clusters).",
+				MarkdownDescription: "Also keep backups younger than this, such as `720h` (30 days). Default: `168h`, a week, unless `retain_count` is set.",
 			},
 			"recipients": stringList("Encrypt backups to these [age](../guides/backup.md#encryption) public keys. Any one of their identities can restore them. Without it, backups are not encrypted."),
 			"allow_unencrypted": schema.BoolAttribute{
