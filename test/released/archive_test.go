@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
@@ -21,7 +23,7 @@ import (
 // contain absolute paths.
 const dirPlaceholder = "@DIRECTORY@"
 
-// pack writes directories to an archive in the release's folder. The keys of dirs are their names in the archive. Only
+// pack writes directories to an archive. The keys of dirs are their names in the archive. Only
 // regular files for which keep returns true are included.
 func pack(t *testing.T, archive string, dirs map[string]string, keep func(name string) bool) {
 	t.Helper()
@@ -69,7 +71,7 @@ func pack(t *testing.T, archive string, dirs map[string]string, keep func(name s
 	if err := errors.Join(err, w.Close(), zip.Close()); err != nil {
 		t.Fatal(err)
 	}
-	if err := os.WriteFile(filepath.Join(*release, archive), buf.Bytes(), 0o644); err != nil {
+	if err := os.WriteFile(archive, buf.Bytes(), 0o644); err != nil {
 		t.Fatal(err)
 	}
 }
@@ -77,7 +79,7 @@ func pack(t *testing.T, archive string, dirs map[string]string, keep func(name s
 // unpack extracts an archive into an existing directory.
 func unpack(t *testing.T, archive, dir string) {
 	t.Helper()
-	f, err := os.Open(filepath.Join(*release, archive))
+	f, err := os.Open(archive)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
@@ -48,18 +50,19 @@ output "endpoint" {
 
 const clusterArchive = "cluster.tar.gz"
 
-// TestCluster runs terraform apply on the configuration, state and disks of a cluster that the release created, as if
+// TestCluster runs terraform apply on the configuration, state and disks of a cluster that each release created, as if
 // its machine had been powered off. Once the cluster runs this version, the release's own state gives an empty plan.
-func TestCluster(t *testing.T) {
+func TestCluster(t *testing.T) { forEachRelease(t, checkCluster) }
+
+func checkCluster(t *testing.T, r release) {
 	if os.Getuid() != 0 {
 		t.Skip("requires root: the cluster's disks are loop devices")
 	}
-	t.Parallel()
-	if *update {
-		writeCluster(t)
+	if r.recording() {
+		writeCluster(t, r)
 	}
 	tf := terraform.New(t, "local")
-	unpack(t, clusterArchive, tf.Path)
+	unpack(t, r.path(t, clusterArchive), tf.Path)
 	defer tf.Must(t, 0, "destroy", "-refresh=false", "-auto-approve", "-input=false")
 	state, err := os.ReadFile(filepath.Join(tf.Path, "terraform.tfstate"))
 	if err != nil {
@@ -71,7 +74,7 @@ func TestCluster(t *testing.T) {
 	tf.RequireEmptyPlan(t)
 	tf.File(t, "terraform.tfstate", string(state))
 	out := tf.Must(t, 0, "plan", "-detailed-exitcode", "-input=false")
-	if disabled := !hasLevel17(); strings.Contains(out, "The side disks are unused") != disabled {
+	if disabled := r.level < 17; strings.Contains(out, "The side disks are unused") != disabled {
 		t.Errorf("the plan must warn if, and only if, the release has left failover disabled (%t):\n%s", disabled, out)
 	}
 	if got := greeting(t, tf); got != "hello" {
@@ -142,7 +145,7 @@ func greeting(t *testing.T, tf *terraform.Dir) string {
 }
 
 // writeCluster creates the cluster, stops its processes, unmounts its disks and archives its files.
-func writeCluster(t *testing.T) {
+func writeCluster(t *testing.T, r release) {
 	t.Helper()
 	tf := terraform.New(t, "local")
 	tf.File(t, "main.tf", clusterConfig)
@@ -173,6 +176,6 @@ func writeCluster(t *testing.T) {
 		"cluster/nodes/a/spec.json", "cluster/nodes/a/stores.json", "cluster/nodes/a/engine.json", "cluster/nodes/a/rates.json",
 		"cluster/nodes/a/agent-process.json", "cluster/nodes/a/engine-process.json", "cluster/nodes/a/acl-token",
 	}
-	pack(t, clusterArchive, map[string]string{".": tf.Path}, func(name string) bool { return slices.Contains(kept, name) })
+	pack(t, r.path(t, clusterArchive), map[string]string{".": tf.Path}, func(name string) bool { return slices.Contains(kept, name) })
 	tf.Apply(t) // destroying the key requires a running engine
 }

@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
@@ -71,12 +73,11 @@ func (p program) must(t *testing.T, args ...string) {
 // flags are appended, because a preceding flag that takes a value consumes the first.
 const noFlag = "-no-command-has-this-flag"
 
-// TestFlags checks that each command still accepts the flags and values that it accepted in the release.
+// TestFlags checks that each command still accepts the flags and values that it accepted in the previous release.
 func TestFlags(t *testing.T) {
 	t.Parallel()
 	p := newProgram(t)
-	lines := recorded(t, "flags.txt", "Commands and their flags, each with a value that it took.", func() []string { return listFlags(t, p, nil) })
-	lines = withoutLatest(t, "flags.txt", lines) // each costs the start of a process
+	lines := previous.recorded(t, "flags.txt", "Commands and their flags, each with a value that it took.", func() []string { return listFlags(t, p, nil) })
 	for i := 0; i < len(lines); {
 		command, _, _ := strings.Cut(lines[i], " -")
 		var flags []string // flags with a value, which can be tested on one command line
@@ -168,7 +169,7 @@ var calls = []string{
 	"tls status -connect nonsense", "drill nonsense",
 }
 
-// TestExitCodes runs command lines that scripts may use, and expects the same exit codes as in the release.
+// TestExitCodes runs command lines that scripts may use, and expects the same exit codes as in the previous release.
 func TestExitCodes(t *testing.T) {
 	t.Parallel()
 	newProgram(t).sameExits(t, "exits.txt", "Exit codes of holdfast with these arguments, where no file is and nobody answers.", calls)
@@ -180,7 +181,7 @@ func (p program) sameExits(t *testing.T, file, comment string, calls []string) {
 		code, _ := p.run(t, strings.Fields(call)...)
 		return strconv.Itoa(code)
 	}
-	for _, line := range recorded(t, file, comment, func() (lines []string) {
+	for _, line := range previous.recorded(t, file, comment, func() (lines []string) {
 		for _, call := range calls {
 			lines = append(lines, strings.TrimSpace(fmt.Sprintf("%s holdfast %s", exit(call), call)))
 		}

@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
@@ -18,9 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 )
 
-// TestConfigurations checks that engine configuration files parse to the same values as in the release.
+// TestConfigurations checks that engine configuration files parse to the same values as in each release.
 func TestConfigurations(t *testing.T) {
-	t.Parallel()
 	sameValues(t, "config", func(path string) (any, error) {
 		f, _, err := config.Read([]string{path}, nil)
 		if err != nil {
@@ -35,9 +36,8 @@ func TestConfigurations(t *testing.T) {
 	})
 }
 
-// TestLogConfigurations checks that logging configuration files parse to the same values as in the release.
+// TestLogConfigurations checks that logging configuration files parse to the same values as in each release.
 func TestLogConfigurations(t *testing.T) {
-	t.Parallel()
 	sameValues(t, "logs", func(path string) (any, error) {
 		text, err := os.ReadFile(path)
 		if err != nil {
@@ -47,9 +47,8 @@ func TestLogConfigurations(t *testing.T) {
 	})
 }
 
-// TestSpecs checks that node specs parse to the same values as in the release, including defaults.
+// TestSpecs checks that node specs parse to the same values as in each release, including defaults.
 func TestSpecs(t *testing.T) {
-	t.Parallel()
 	sameValues(t, "spec", func(path string) (any, error) {
 		f, err := os.Open(path)
 		if err != nil {
@@ -65,10 +64,15 @@ func TestSpecs(t *testing.T) {
 	})
 }
 
-// sameValues parses each file in a folder, and expects the values recorded in the file of the same name plus ".txt".
+// sameValues parses each file in a folder of each release, and expects the values recorded in the file of the same name plus
+// ".txt".
 func sameValues(t *testing.T, folder string, read func(path string) (any, error)) {
+	forEachRelease(t, func(t *testing.T, r release) { r.sameValues(t, folder, read) })
+}
+
+func (r release) sameValues(t *testing.T, folder string, read func(path string) (any, error)) {
 	t.Helper()
-	files, err := filepath.Glob(filepath.Join(*release, folder, "*"))
+	files, err := filepath.Glob(filepath.Join(r.commit, folder, "*"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no files: %v", err)
 	}
@@ -87,7 +91,7 @@ func sameValues(t *testing.T, folder string, read func(path string) (any, error)
 			t.Fatal(err)
 		}
 		now := values(t, text)
-		for _, line := range recorded(t, filepath.Join(folder, name+".txt"), "What "+name+" says.", func() []string { return now }) {
+		for _, line := range r.recorded(t, filepath.Join(folder, name+".txt"), "What "+name+" says.", func() []string { return now }) {
 			if !slices.Contains(now, line) {
 				t.Errorf("%s: the parsed values no longer include %s", name, line)
 			}

@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
@@ -14,8 +16,8 @@ import (
 
 	"filippo.io/age"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
@@ -35,43 +37,54 @@ var stored = []dataset{"snapshot", "log"}
 // frequentSnapshots makes a server take a raft snapshot soon after every write.
 var frequentSnapshots = map[string]any{"raft_snapshot_threshold": 1, "raft_snapshot_interval": "1s", "raft_trailing_logs": 1}
 
-// TestData opens what a deployment of the release stored: its data directories, a backup and its certificates.
-func TestData(t *testing.T) {
-	if *release == firstRelease {
+// TestData opens what a deployment of each release stored: its data directories, a backup and its certificates.
+func TestData(t *testing.T) { forEachRelease(t, checkData) }
+
+func checkData(t *testing.T, r release) {
+	if r.level == formatlevel.V1 {
 		t.Skip("this release stored only keys")
 	}
-	t.Parallel()
 	binary := terraform.Built(t)
-	want := recorded(t, "data.txt", "Values in "+dataArchive+" and "+backupFile+".", func() []string { return writeData(t, binary) })
+	want := r.recorded(t, "data.txt", "Values in "+dataArchive+" and "+backupFile+".", func() []string { return writeData(t, r, binary) })
 
 	t.Run("directories", func(t *testing.T) {
 		t.Parallel()
-		d := newDeployment(t, binary, "a")
-		unpack(t, dataArchive, d.dir)
+		d := newDeployment(t, r, "a")
+		d.useTLS(t, binary)
+		unpack(t, r.path(t, dataArchive), d.dir)
 		d.start(t, binary, nil)
-		containsAll(t, dataArchive, readStored(t, d), want)
+		d.servers[0].checkLevel(t, max(r.level, formatlevel.Floor))
+		got, want := readStored(t, d), slices.Clone(want)
+		if r.level < formatlevel.V6 {
+			// The raise to that level discards the tombstones of 0.1.1, so the indexes of lists may increase.
+			advanceIndexes(t, want, got)
+		}
+		containsAll(t, dataArchive, got, want)
 		for _, s := range stored {
 			s.checkEnforced(t, d.servers[0])
 			s.checkEnforced(t, d.client)
 		}
-		checkRoutes(t, d, binary)
+		if r == previous {
+			checkRoutes(t, d, binary)
+		}
 		for _, s := range stored {
 			s.checkCascade(t, d.servers[0])
-			if hasLevel14() {
+			if r.level >= formatlevel.V14 {
 				s.checkUndo(t, d.servers[0])
 			}
 		}
-		if hasLevel14() && !*update {
+		if r.level >= formatlevel.V14 {
 			checkUndoOfAChange(t, d.servers[0])
 		}
 	})
 
 	checkRestore := func(t *testing.T, file string, restore func(*deployment)) {
 		t.Helper()
-		d := newDeployment(t, binary, "a")
+		d := newDeployment(t, r, "a")
+		d.useTLS(t, binary)
 		d.start(t, binary, nil)
 		d.denyByDefault(t)
-		if hasLevel11() {
+		if r.level >= formatlevel.V11 {
 			d.servers[0].must(t, "PUT", "/v1/operator/settings", `{"settings": {"acl.secret_storage": "readable"}}`)
 		}
 		restore(d)
@@ -84,23 +97,23 @@ func TestData(t *testing.T) {
 
 	t.Run("backup", func(t *testing.T) {
 		t.Parallel()
-		backup, err := os.ReadFile(filepath.Join(*release, backupFile))
+		backup, err := os.ReadFile(r.path(t, backupFile))
 		if err != nil {
 			t.Fatal(err)
 		}
 		checkRestore(t, backupFile, func(d *deployment) { d.servers[0].must(t, "PUT", "/v1/snapshot", string(backup)) })
 	})
 
-	if hasLevel7() {
+	if r.level >= formatlevel.V7 {
 		t.Run("encrypted backup", func(t *testing.T) {
 			t.Parallel()
 			checkRestore(t, encryptedFile, func(d *deployment) {
-				d.cli(binary).must(t, "snapshot", "restore", "-identity-file="+recordedPath(t, identityFile), recordedPath(t, encryptedFile))
+				d.cli(binary).must(t, "snapshot", "restore", "-identity-file="+r.path(t, identityFile), r.path(t, encryptedFile))
 			})
 		})
 	}
 
-	t.Run("certificates", checkCertificates)
+	t.Run("certificates", func(t *testing.T) { checkCertificates(t, r) })
 }
 
 // notRestored matches node-local services, cluster settings, the history of keys, and the indexes that a restore reassigns.
@@ -111,16 +124,16 @@ func readStored(t *testing.T, d *deployment) (lines []string) {
 	for _, s := range stored {
 		lines = slices.Concat(lines, s.read(t, d.servers[0]), s.readLocal(t, d))
 	}
-	if hasLevel11() {
+	if d.servers[0].founder.level >= formatlevel.V11 {
 		lines = append(lines, readSettings(t, d.servers[0])...)
 	}
 	return lines
 }
 
 // checkCertificates loads the recorded certificates and keys as of a time when they were valid.
-func checkCertificates(t *testing.T) {
+func checkCertificates(t *testing.T, r release) {
 	dir := t.TempDir()
-	unpack(t, certsArchive, dir)
+	unpack(t, r.path(t, certsArchive), dir)
 	in := func(name string) string { return filepath.Join(dir, "certs", name) }
 	for name, want := range map[string]pki.Identity{
 		"a/node":      {Cluster: deploymentID, Role: pki.Node, Name: "a"},
@@ -142,9 +155,10 @@ func checkCertificates(t *testing.T) {
 }
 
 // writeData records the files of TestData and returns the values in them.
-func writeData(t *testing.T, binary string) []string {
+func writeData(t *testing.T, r release, binary string) []string {
 	t.Helper()
-	d := newDeployment(t, binary, "a")
+	d := newDeployment(t, r, "a")
+	d.useTLS(t, binary)
 	d.start(t, binary, frequentSnapshots)
 	d.denyByDefault(t)
 	stored[0].write(t, d)
@@ -157,13 +171,13 @@ func writeData(t *testing.T, binary string) []string {
 	lines := readStored(t, d)
 	backup, err := d.servers[0].as(t, managementToken, "GET", "/v1/snapshot", "")
 	if err == nil {
-		err = os.WriteFile(filepath.Join(*release, backupFile), []byte(backup.body), 0o644)
+		err = os.WriteFile(r.path(t, backupFile), []byte(backup.body), 0o644)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	if hasLevel7() {
-		writeEncrypted(t, d.cli(binary))
+	if r.level >= formatlevel.V7 {
+		writeEncrypted(t, r, d.cli(binary))
 	}
 	d.stop(t)
 	if after := d.snapshotIndexes(t, d.servers[0]); !slices.Equal(before, after) {
@@ -171,37 +185,22 @@ func writeData(t *testing.T, binary string) []string {
 	}
 	for _, archive := range []string{dataArchive, certsArchive} {
 		name := strings.TrimSuffix(archive, ".tar.gz")
-		pack(t, archive, map[string]string{name: filepath.Join(d.dir, name)}, func(string) bool { return true })
+		pack(t, r.path(t, archive), map[string]string{name: filepath.Join(d.dir, name)}, func(string) bool { return true })
 	}
 	return lines
 }
 
 // writeEncrypted saves a snapshot that is encrypted to a new identity.
-func writeEncrypted(t *testing.T, cli program) {
+func writeEncrypted(t *testing.T, r release, cli program) {
 	t.Helper()
 	identity, err := age.GenerateX25519Identity()
 	if err == nil {
-		err = os.WriteFile(recordedPath(t, identityFile), []byte("# This key was created for the recording and protects nothing.\n"+identity.String()+"\n"), 0o644)
+		err = os.WriteFile(r.path(t, identityFile), []byte("# This key was created for the recording and protects nothing.\n"+identity.String()+"\n"), 0o644)
 	}
 	if err != nil {
 		t.Fatal(err)
 	}
-	cli.must(t, "snapshot", "save", "-recipient="+identity.Recipient().String(), recordedPath(t, encryptedFile))
-}
-
-// recordedPath returns the absolute path of a file of the release.
-func recordedPath(t *testing.T, name string) string {
-	t.Helper()
-	path, err := filepath.Abs(filepath.Join(*release, name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	return path
-}
-
-func (p *process) status(t *testing.T) api.NodeStores {
-	t.Helper()
-	return decode[api.NodeStores](t, p.must(t, "GET", "/_status/stores", ""))
+	cli.must(t, "snapshot", "save", "-recipient="+identity.Recipient().String(), r.path(t, encryptedFile))
 }
 
 // waitSnapshots waits until a server's raft snapshots contain all that it has applied so far.
@@ -220,8 +219,8 @@ func (d *deployment) waitSnapshots(t *testing.T, p *process) {
 // snapshotIndexes returns the index of a server's latest raft snapshot in each partition.
 func (d *deployment) snapshotIndexes(t *testing.T, p *process) []uint64 {
 	t.Helper()
-	indexes := make([]uint64, len(partitions))
-	for i, partition := range partitions {
+	indexes := make([]uint64, len(p.partitions))
+	for i, partition := range p.partitions {
 		dirs, err := filepath.Glob(filepath.Join(d.dir, "data", fmt.Sprint(p.name, i+1), "raft", partition, "snapshots", "*[0-9]"))
 		if err != nil {
 			t.Fatal(err)

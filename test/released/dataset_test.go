@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
@@ -11,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
@@ -61,19 +64,19 @@ func (s dataset) write(t *testing.T, d *deployment) {
 	}
 	send("DELETE", "/v1/acl/token/"+s.uuid("revoked accessor"), "")
 
-	if hasLevel7() {
+	if p.founder.level >= formatlevel.V7 {
 		s.writeLogins(t, p)
 		send("PUT", "/v1/acl/policy", `{"Name": "@-enroll", "Rules": "enroll_prefix \"web-\" { policy = \"write\" }"}`)
 		send("PUT", "/v1/catalog/register", `{"Node": "@-cache", "Address": "192.0.2.4", "Locality": {"Region": "us-east4", "Zone": "us-east4-a"},
 			"Service": {"Service": "@-cache", "Locality": {"Region": "us-east4"}, "Ports": [{"Name": "data", "Port": 6379, "Default": true}, {"Name": "metrics", "Port": 9121}]}}`)
 	}
-	if hasLevel11() {
+	if p.founder.level >= formatlevel.V11 {
 		s.writeLevel11(t, p)
 	}
-	if hasLevel14() {
+	if p.founder.level >= formatlevel.V14 {
 		s.writeLevel14(t, p)
 	}
-	if hasLevel16() {
+	if p.founder.level >= formatlevel.V16 {
 		s.writeLevel16(t, p)
 	}
 
@@ -101,16 +104,16 @@ func (s dataset) read(t *testing.T, p *process) (lines []string) {
 		"/v1/session/node/@-db", "/v1/health/service/@-orders", "/v1/query/@/explain", "/v1/query/@-all-orders/explain", "/v1/query/@-deleted/explain",
 		"/v1/acl/policy/name/@", "/v1/acl/role/name/@", "/v1/acl/token/" + s.uuid("valid accessor"),
 	}
-	if hasLevel7() {
+	if p.founder.level >= formatlevel.V7 {
 		paths = slices.Concat(paths, loginPaths, []string{"/v1/acl/policy/name/@-enroll", "/v1/catalog/service/@-cache"})
 	}
-	if hasLevel11() {
+	if p.founder.level >= formatlevel.V11 {
 		paths = append(paths, s.level11Paths()...)
 	}
-	if hasLevel14() {
+	if p.founder.level >= formatlevel.V14 {
 		paths = append(paths, level14Paths...)
 	}
-	if hasLevel16() {
+	if p.founder.level >= formatlevel.V16 {
 		paths = append(paths, level16Paths...)
 	}
 	for _, path := range paths {
@@ -177,10 +180,10 @@ func (s dataset) checkEnforced(t *testing.T, p *process) {
 		{"no token", "", "PUT", "/v1/kv/@/value", http.StatusForbidden},
 		{"second bootstrap", "", "PUT", "/v1/acl/bootstrap", http.StatusForbidden},
 	})
-	if hasLevel7() {
+	if p.founder.level >= formatlevel.V7 {
 		s.checkLogins(t, p)
 	}
-	if hasLevel11() {
+	if p.founder.level >= formatlevel.V11 {
 		s.checkLevel11(t, p)
 	}
 	p.must(t, "PUT", "/v1/session/renew/"+s.holder(t, p), "")
@@ -205,7 +208,7 @@ func (s dataset) checkCascade(t *testing.T, p *process) {
 			t.Errorf("%s outlived its session: status %d, %v", s.expand(path), r.status, err)
 		}
 	}
-	if hasLevel7() {
+	if p.founder.level >= formatlevel.V7 {
 		s.checkLoginCascade(t, p)
 	}
 }
@@ -216,6 +219,23 @@ func containsAll(t *testing.T, when string, got, want []string) {
 	for _, line := range want {
 		if !slices.Contains(got, line) {
 			t.Errorf("%s: missing or changed: %s", when, line)
+		}
+	}
+}
+
+// advanceIndexes updates the X-Consul-Index lines of want from got, and fails if an index has decreased.
+func advanceIndexes(t *testing.T, want, got []string) {
+	t.Helper()
+	const header = ": X-Consul-Index = "
+	for _, line := range got {
+		path, index, ok := strings.Cut(line, header)
+		for i := range want {
+			if old, same := strings.CutPrefix(want[i], path+header); ok && same {
+				if decode[uint64](t, index) < decode[uint64](t, old) {
+					t.Errorf("%s: the index decreased from %s to %s", path, old, index)
+				}
+				want[i] = line
+			}
 		}
 	}
 }

@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
@@ -25,7 +27,7 @@ const (
 )
 
 // mountPoint matches the path in obsolete copies of the superblock, which remain in the journal of an unmounted disk.
-var mountPoint = regexp.MustCompile(regexp.QuoteMeta(os.TempDir()) + `/TestCluster[\w/]+\x00`)
+var mountPoint = regexp.MustCompile(regexp.QuoteMeta(os.TempDir()) + `/TestCluster[\w./]+\x00`)
 
 func packImage(w *tar.Writer, path, name string) error {
 	f, err := os.Open(path)

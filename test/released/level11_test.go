@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
@@ -72,23 +74,4 @@ func (s dataset) checkLevel11(t *testing.T, p *process) {
 	if _, err := p.as(t, token, "PUT", "/v1/catalog/deregister", s.expand(`{"Node": "@-gone"}`)); err != nil {
 		t.Errorf("dataset %s: the templated policy does not apply: %v", s, err)
 	}
-}
-
-// level11Requests are the routes and query options that 0.3.0 added.
-var level11Requests = []request{
-	{"GET", "/v1/kv/log/?recurse&limit=1&after=log/lock", ""},
-	{"GET", "/v1/kv/log/?recurse&since=0", ""},
-	{"GET", "/v1/acl/templated-policies", ""},
-	{"GET", "/v1/acl/templated-policy/name/builtin/service", ""},
-	{"POST", "/v1/acl/templated-policy/preview/builtin/service", `{"Name": "web"}`},
-	{"GET", "/v1/agent/usage", ""},
-	{"GET", "/v1/operator/usage/servers", ""},
-	{"OPTIONS", "/v1/agent/metrics/stream", ""},
-	{"OPTIONS", "/v1/operator/setup/restore", ""},
-}
-
-// level11Calls are command lines that 0.3.0 added.
-var level11Calls = []string{
-	"acl templated-policy list", "acl templated-policy read -name builtin/dns", "acl templated-policy read -name missing",
-	"acl templated-policy preview -name builtin/service -var name:web",
 }

@@ -1,11 +1,12 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -69,16 +70,9 @@ func (s dataset) checkUndo(t *testing.T, p *process) {
 	}
 }
 
-// checkUndoOfAChange raises the level, and undoes deletions that the release has recorded in a snapshot and in its log.
+// checkUndoOfAChange undoes deletions that the release has recorded in a snapshot and in its log.
 func checkUndoOfAChange(t *testing.T, p *process) {
 	t.Helper()
-	if !decode[api.KVHistory](t, p.must(t, "GET", "/v1/kv-history/any", "")).CanUndo {
-		_, err := p.as(t, managementToken, "PUT", "/v1/kv-undo/?change=2", "")
-		if err == nil || !strings.Contains(err.Error(), "operator level -raise") {
-			t.Errorf("an undo below its level: %v, want the advice to raise the level", err)
-		}
-	}
-	p.eventually(t, "PUT", "/v1/operator/level", "")
 	for _, s := range stored {
 		history := decode[api.KVHistory](t, p.must(t, "GET", s.expand("/v1/kv-history/@/deleted?latest-deletion"), ""))
 		if history.LatestDeletion == nil {
@@ -89,25 +83,4 @@ func checkUndoOfAChange(t *testing.T, p *process) {
 			t.Errorf("dataset %s: the undo returned %q", s, got)
 		}
 	}
-}
-
-// level14Requests are the routes that 0.4.0 added.
-var level14Requests = []request{
-	{"GET", "/v1/kv-history/log-undo/restored", ""},
-	{"GET", "/v1/kv-history/log/?recurse&deletions&limit=1", ""},
-	{"GET", "/v1/kv-restore/log-undo/restored?at=0s", ""},
-	{"PUT", "/v1/kv-restore/log-undo/restored?at=2000-01-01T00:00:00Z&cas=1", ""},
-	{"DELETE", "/v1/kv-history/missing", ""},
-	{"GET", "/v1/operator/events?node=missing", ""},
-	{"GET", "/v1/health/summary", ""},
-	{"GET", "/v1/agent/explain?service=log-orders", ""},
-	{"GET", "/v1/session/explain?key=log/lock", ""},
-	{"OPTIONS", "/v1/agent/diagnostics", ""},
-	{"OPTIONS", "/v1/operator/diagnostics/a", ""},
-}
-
-// level14Calls are command lines that 0.4.0 added.
-var level14Calls = []string{
-	"kv history log-undo/restored", "kv history -recurse -deletions log/", "kv history missing",
-	"kv restore -dry-run -from-snapshot backup.snap log-undo/", "events", "explain log/lock", "explain log-orders",
 }

@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
@@ -32,16 +34,3 @@ func (s dataset) writeLevel16(t *testing.T, p *process) {
 
 // level16Paths return what writeLevel16 stored.
 var level16Paths = []string{"/v1/kv/@-revert/?recurse&stale", "/v1/kv-history/@-revert/undone", "/v1/kv-history/@-revert/rewritten"}
-
-// level16Requests are the routes and query options that 0.5.0 added.
-var level16Requests = []request{
-	{"GET", "/v1/kv-history/log-revert/undone?latest-deletion", ""},
-	{"GET", "/v1/kv-history/log-revert/undone?at=0s", ""},
-	{"DELETE", "/v1/kv-history/missing?outcome", ""},
-	{"GET", "/v1/kv-undo/log-revert/?recurse&forecast", ""},
-	{"GET", "/v1/kv-undo/?change=999999", ""},
-	{"OPTIONS", "/v1/kv-edit/log-revert/undone", ""},
-}
-
-// level16Calls are command lines that 0.5.0 added.
-var level16Calls = []string{"kv get -at 0s log-revert/undone", "kv undo -dry-run 999999", "snapshot salvage missing salvaged.snap"}

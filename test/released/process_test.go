@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
@@ -16,28 +18,40 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
-// startProcess starts a process that is killed if the test binary exits. The returned function sends it SIGTERM and returns
-// the result of Wait.
-func startProcess(t *testing.T, cmd *exec.Cmd) (terminate func() error) {
+// A child is a process that a test has started.
+type child struct {
+	*os.Process
+	exited chan struct{} // closed when the process has exited
+	err    error         // the result of Wait; read it only after exited is closed
+}
+
+// startChild starts a process that is killed if the test binary exits.
+func startChild(t *testing.T, cmd *exec.Cmd) *child {
 	t.Helper()
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	began := make(chan error)    // result of Start
-	ended := make(chan error, 1) // result of Wait, if Start succeeded
+	c := &child{exited: make(chan struct{})}
+	began := make(chan error) // result of Start
 	go func() {
 		runtime.LockOSThread() // Pdeathsig watches the thread
+		defer close(c.exited)
 		err := cmd.Start()
 		began <- err
 		if err == nil {
-			ended <- cmd.Wait()
+			c.err = cmd.Wait()
 		}
 	}()
 	if err := <-began; err != nil {
 		t.Fatal(err)
 	}
-	return func() error {
-		_ = cmd.Process.Signal(syscall.SIGTERM) // if it has already exited, Wait reports why
-		return <-ended
-	}
+	c.Process = cmd.Process
+	return c
+}
+
+// end sends a signal, waits for the exit, and returns the result of Wait.
+func (c *child) end(signal syscall.Signal) error {
+	_ = c.Signal(signal) // if it has already exited, Wait reports why
+	<-c.exited
+	return c.err
 }
 
 // terminateRecorded terminates the agent or engine whose PID is recorded in a node's directory, and waits for it to exit.

@@ -1,81 +1,94 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package released checks the built binaries for compatibility with the interfaces and data of released commits.
-// README.md lists the files that are recorded for each release.
+//go:build programs
+
 package released
 
 import (
+	_ "embed"
 	"flag"
 	"fmt"
 	"os"
 	"path/filepath"
-	"slices"
 	"strings"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // update is set by write.sh, which points HOLDFAST_BINARY at the binary of the released commit.
-var update = flag.Bool("update", false, "write the files of -release with the program that HOLDFAST_BINARY names")
+var update = flag.String("update", "", "record the files of this `commit` with the program that HOLDFAST_BINARY names")
 
-// firstRelease has no sessions, catalog, ACLs or client nodes.
-const firstRelease = "38dbf5e"
+// A release is a line of releases.txt. Its recordings are in the folder that is named after the commit.
+type release struct {
+	commit, version string
+	level           uint64 // the newest format level that it supports
+}
 
-// secondRelease has no auth methods or encrypted snapshots.
-const secondRelease = "73de1d1"
+//go:embed releases.txt
+var releasesFile string
 
-// thirdRelease has no templated policies, readable secrets, prefix quotas or values over 512 KiB.
-const thirdRelease = "4da97906"
+var (
+	releases = parseReleases(releasesFile) // oldest first
+	previous = releases[len(releases)-1]
+)
 
-// fourthRelease has no history of keys and no rates.
-const fourthRelease = "99c45a1f"
-
-// fifthRelease has no undo of a change.
-const fifthRelease = "2a9bb818"
-
-// sixthRelease has no enrollment authorities, and does not fail over by default.
-const sixthRelease = "cca7420e"
-
-// hasLevel7 reports whether the release is 0.2.0 or later.
-func hasLevel7() bool { return *release != firstRelease && *release != secondRelease }
-
-// hasLevel11 reports whether the release is 0.3.0 or later.
-func hasLevel11() bool { return hasLevel7() && *release != thirdRelease }
-
-// hasLevel14 reports whether the release is 0.4.0 or later.
-func hasLevel14() bool { return hasLevel11() && *release != fourthRelease }
-
-// hasLevel16 reports whether the release is 0.5.0 or later.
-func hasLevel16() bool { return hasLevel14() && *release != fifthRelease }
-
-// hasLevel17 reports whether the release is 0.6.0 or later.
-func hasLevel17() bool { return hasLevel16() && *release != sixthRelease }
-
-var release = flag.String("release", firstRelease, "the `commit` to compare with")
-
-var latest = flag.String("latest", "", "the latest `commit` that the same run compares with")
-
-// TestMain runs the tests only under make compat, which builds the binaries that they need. Otherwise make unit would
-// run them a second time.
-func TestMain(m *testing.M) {
-	flag.Parse()
-	if os.Getenv("HOLDFAST_TEST_COMPAT") == "" {
-		fmt.Println("make compat runs these tests")
-		return
+func parseReleases(text string) (all []release) {
+	for line := range strings.Lines(text) {
+		var r release
+		if _, err := fmt.Sscan(line, &r.commit, &r.version, &r.level); err != nil {
+			panic(fmt.Sprintf("releases.txt: %q: %v", line, err))
+		}
+		all = append(all, r)
 	}
-	code := m.Run()
-	if code != 0 {
-		fmt.Println("FAIL: compared with release", *release)
+	return all
+}
+
+// TestPreviousRelease fails if the version or the floor was raised without a recording, or the reverse.
+func TestPreviousRelease(t *testing.T) {
+	if previous.recording() {
+		t.Skip("the version is raised after the recording")
 	}
-	os.Exit(code)
+	if previous.version != build.Previous.String() || previous.level != formatlevel.Floor {
+		t.Errorf("releases.txt ends with %+v, but the previous release is %v and the floor is %d", previous, build.Previous, formatlevel.Floor)
+	}
+}
+
+// forEachRelease runs a test for all releases in parallel. With -update, it runs only for the recorded one.
+func forEachRelease(t *testing.T, test func(*testing.T, release)) {
+	t.Parallel()
+	for _, r := range releases {
+		if *update != "" && !r.recording() {
+			continue
+		}
+		t.Run(r.version, func(t *testing.T) {
+			t.Parallel()
+			test(t, r)
+		})
+	}
+}
+
+// recording reports whether this run writes the release's files.
+func (r release) recording() bool { return *update == r.commit }
+
+// path returns the absolute path of a file of the release.
+func (r release) path(t *testing.T, name string) string {
+	t.Helper()
+	path, err := filepath.Abs(filepath.Join(r.commit, name))
+	if err != nil {
+		t.Fatal(err)
+	}
+	return path
 }
 
 // recorded returns the lines of a release's file, without its header comment. With -update, it first rewrites the file
 // with the lines that observe returns.
-func recorded(t *testing.T, name, comment string, observe func() []string) []string {
+func (r release) recorded(t *testing.T, name, comment string, observe func() []string) []string {
 	t.Helper()
-	path := filepath.Join(*release, name)
-	if *update {
+	path := r.path(t, name)
+	if r.recording() {
 		if os.Getenv("HOLDFAST_BINARY") == "" {
 			t.Fatal("-update requires HOLDFAST_BINARY to be the release's binary")
 		}
@@ -93,18 +106,4 @@ func recorded(t *testing.T, name, comment string, observe func() []string) []str
 		t.Fatalf("%s has no lines: %q", path, b)
 	}
 	return lines[1:]
-}
-
-// withoutLatest removes the lines that the same file of the latest release also has, and that are checked there.
-func withoutLatest(t *testing.T, name string, lines []string) []string {
-	t.Helper()
-	if *latest == "" || *latest == *release {
-		return lines
-	}
-	b, err := os.ReadFile(filepath.Join(*latest, name))
-	if err != nil {
-		t.Fatal(err)
-	}
-	checked := strings.Split(string(b), "\n")
-	return slices.DeleteFunc(lines, func(line string) bool { return slices.Contains(checked, line) })
 }

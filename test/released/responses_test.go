@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
@@ -17,6 +19,7 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/consul/sdk/freeport"
@@ -28,7 +31,7 @@ import (
 // request is an HTTP request to send. Upper-case placeholders in its body are replaced first.
 type request struct{ method, path, body string }
 
-// engineRequests covers the engine's routes in the first release, with their query options.
+// engineRequests covers the routes of a single engine without ACLs, with their query options.
 var engineRequests = []request{
 	{"GET", "/", ""},
 	{"GET", "/ui/", ""},
@@ -56,12 +59,12 @@ var engineRequests = []request{
 	{"GET", "/_status/stores", ""},
 }
 
-// TestEngineResponses sends engineRequests to an engine, and expects the status, headers and JSON fields that the release
-// returned.
+// TestEngineResponses sends engineRequests to an engine, and expects the status, headers and JSON fields that the previous
+// release returned.
 func TestEngineResponses(t *testing.T) {
 	t.Parallel()
 	p := newProgram(t)
-	p.engine(t, "store-wal.tar.gz", "wal")
+	p.engine(t, previous.path(t, "store-wal.tar.gz"), "wal")
 	sameResponses(t, "engine.txt", "What an engine answers: status, headers, and fields of JSON.", http.DefaultClient, "http://"+p.addr, engineRequests)
 	p.sameExits(t, "exits-engine.txt", "Exit codes of holdfast with these arguments, where an engine runs.", engineCalls)
 }
@@ -86,8 +89,7 @@ const agentSpec = `{
   "raft_logstore": {"backend": "wal", "wal": {"segment_size_mb": 1}}
 }`
 
-// agentRequests covers the agent's routes in the first release. The certificate routes return errors, because TLS is
-// disabled.
+// agentRequests covers the agent's routes. The certificate routes return errors, because TLS is disabled.
 var agentRequests = []request{
 	{"GET", "/v1/status", ""},
 	{"PUT", "/v1/spec", `{"version": 1}`},
@@ -106,17 +108,13 @@ var agentRequests = []request{
 	{"POST", "/v1/pki/issue", ""},
 	{"POST", "/v1/pki/forget", ""},
 	{"POST", "/v1/engine/stop", ""},
-}
-
-// laterAgentRequests are the routes that were added after the first release.
-var laterAgentRequests = []request{
 	{"GET", "/v1/engine/token", ""},
 	{"POST", "/v1/apply", `{"id": "1", "by": "test", "host": "example", "pid": 1}`},
 	{"POST", "/v1/engine/convert", ""},
 }
 
-// TestAgentResponses compares an agent's responses with those of the release, from its first spec until its engine is
-// stopped.
+// TestAgentResponses compares an agent's responses with those of the previous release, from its first spec until its
+// engine is stopped.
 func TestAgentResponses(t *testing.T) {
 	t.Parallel()
 	p := newProgram(t)
@@ -124,14 +122,14 @@ func TestAgentResponses(t *testing.T) {
 	socket := filepath.Join(dir, "agent.sock")
 	cmd := exec.Command(p.path, "agent", "-dir="+dir)
 	cmd.Env = []string{"HOME=" + p.dir, "PATH=" + os.Getenv("PATH")}
-	terminate := startProcess(t, cmd)
+	running := startChild(t, cmd)
 	agent := agentapi.NewClient(socket)
 	t.Cleanup(func() {
 		if _, err := agent.Stop(context.Background()); err != nil { // the engine would outlive its agent
 			t.Error(err)
 			defer terminateRecorded(t, dir, "engine")
 		}
-		if err := terminate(); err != nil {
+		if err := running.end(syscall.SIGTERM); err != nil {
 			t.Errorf("the agent: %v", err)
 		}
 	})
@@ -142,9 +140,6 @@ func TestAgentResponses(t *testing.T) {
 	ports := freeport.GetN(t, 2)
 	replace := strings.NewReplacer("SERVER_PORT", fmt.Sprint(ports[0]), "HTTP_PORT", fmt.Sprint(ports[1]), "DIRECTORY", p.dir)
 	requests := slices.Clone(agentRequests)
-	if *release != firstRelease {
-		requests = append(requests, laterAgentRequests...)
-	}
 	for i := range requests {
 		requests[i].body = replace.Replace(requests[i].body)
 	}
@@ -173,7 +168,7 @@ func sameResponses(t *testing.T, file, comment string, client *http.Client, base
 			}
 		}
 	}
-	for _, line := range recorded(t, file, comment, func() []string { return slices.Sorted(maps.Keys(now)) }) {
+	for _, line := range previous.recorded(t, file, comment, func() []string { return slices.Sorted(maps.Keys(now)) }) {
 		if now[line] {
 			continue
 		}

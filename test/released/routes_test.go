@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
@@ -54,7 +56,8 @@ var clusterRequests = slices.Concat(
 		"/v1/query", "/v1/query/QUERY", "/v1/query/log/execute", "/v1/query/log-all-orders/explain",
 		"/v1/acl/replication", "/v1/acl/tokens", "/v1/acl/token/self", "/v1/acl/token/TOKEN", "/v1/acl/policies", "/v1/acl/policy/POLICY",
 		"/v1/acl/policy/name/log", "/v1/acl/roles", "/v1/acl/role/ROLE", "/v1/acl/role/name/log",
-		"/v1/operator/autopilot/configuration", "/v1/operator/autopilot/health", "/v1/operator/autopilot/state", "/v1/operator/level"),
+		"/v1/operator/autopilot/configuration", "/v1/operator/autopilot/health", "/v1/operator/autopilot/state", "/v1/operator/level",
+		"/_status/ready", "/v1/operator/usage", "/v1/operator/keyring", "/v1/operator/setup"),
 	[]request{
 		{"PUT", "/v1/session/create", `{"Node": "log-db", "NodeChecks": []}`},
 		{"PUT", "/v1/session/renew/SESSION", ""},
@@ -83,6 +86,38 @@ var clusterRequests = slices.Concat(
 		{"DELETE", "/v1/operator/raft/peer?id=missing", ""},
 		{"POST", "/v1/operator/raft/transfer-leader", ""},
 		{"PUT", "/v1/operator/level", ""},
+		{"PUT", "/v1/agent/token/default", `{"Token": ""}`},
+		{"OPTIONS", "/_status/cluster", ""},
+		{"OPTIONS", "/v1/agent/drain", ""},
+		{"OPTIONS", "/v1/coordinate/update", ""},
+		{"GET", "/v1/kv/log/?recurse&limit=1&after=log/lock", ""},
+		{"GET", "/v1/kv/log/?recurse&since=0", ""},
+		{"GET", "/v1/acl/templated-policies", ""},
+		{"GET", "/v1/acl/templated-policy/name/builtin/service", ""},
+		{"POST", "/v1/acl/templated-policy/preview/builtin/service", `{"Name": "web"}`},
+		{"GET", "/v1/agent/usage", ""},
+		{"GET", "/v1/operator/usage/servers", ""},
+		{"OPTIONS", "/v1/agent/metrics/stream", ""},
+		{"OPTIONS", "/v1/operator/setup/restore", ""},
+		{"GET", "/v1/kv-history/log-undo/restored", ""},
+		{"GET", "/v1/kv-history/log/?recurse&deletions&limit=1", ""},
+		{"GET", "/v1/kv-restore/log-undo/restored?at=0s", ""},
+		{"PUT", "/v1/kv-restore/log-undo/restored?at=2000-01-01T00:00:00Z&cas=1", ""},
+		{"DELETE", "/v1/kv-history/missing", ""},
+		{"GET", "/v1/operator/events?node=missing", ""},
+		{"GET", "/v1/health/summary", ""},
+		{"GET", "/v1/agent/explain?service=log-orders", ""},
+		{"GET", "/v1/session/explain?key=log/lock", ""},
+		{"OPTIONS", "/v1/agent/diagnostics", ""},
+		{"OPTIONS", "/v1/operator/diagnostics/a", ""},
+		{"GET", "/v1/kv-history/log-revert/undone?latest-deletion", ""},
+		{"GET", "/v1/kv-history/log-revert/undone?at=0s", ""},
+		{"DELETE", "/v1/kv-history/missing?outcome", ""},
+		{"GET", "/v1/kv-undo/log-revert/?recurse&forecast", ""},
+		{"GET", "/v1/kv-undo/?change=999999", ""},
+		{"OPTIONS", "/v1/kv-edit/log-revert/undone", ""},
+		{"GET", "/v1/kv-history/log-revert/?recurse&runs=1", ""},
+		{"GET", "/v1/operator/migration/move", ""},
 	},
 )
 
@@ -92,15 +127,24 @@ var deploymentCalls = []string{
 	"catalog nodes", "catalog services", "members", "info", "maint", "session list", "query execute log", "query execute missing",
 	"kv export log/", "lock job /bin/true", "lock job /bin/false", "operator level", "snapshot save saved.snap",
 	"snapshot verify backup.snap", "snapshot inspect backup.snap", "snapshot verify missing.snap", "snapshot restore -only-empty backup.snap",
+	"acl auth-method list", "acl auth-method read -name log", "acl auth-method read -name missing", "acl binding-rule list -method log",
+	"login -method log -bearer-token-file " + identityFile, "logout",
+	"snapshot verify " + encryptedFile, "snapshot verify -identity-file " + identityFile + " " + encryptedFile,
+	"snapshot restore -dry-run -identity-file " + identityFile + " " + encryptedFile,
+	"acl templated-policy list", "acl templated-policy read -name builtin/dns", "acl templated-policy read -name missing",
+	"acl templated-policy preview -name builtin/service -var name:web",
+	"kv history log-undo/restored", "kv history -recurse -deletions log/", "kv history missing",
+	"kv restore -dry-run -from-snapshot backup.snap log-undo/", "events", "explain log/lock", "explain log-orders",
+	"kv get -at 0s log-revert/undone", "kv undo -dry-run 999999", "snapshot salvage missing salvaged.snap",
+	"tls authority list", "acl policy restore {",
 }
 
-// level7Requests are the routes that 0.2.0 added.
-func level7Requests(t *testing.T) []request {
+// loginRequests are the routes of auth methods, binding rules and logins.
+func loginRequests(t *testing.T) []request {
 	t.Helper()
 	const s = dataset("routes")
 	return slices.Concat(
-		gets("/_status/ready", "/v1/operator/usage", "/v1/operator/keyring", "/v1/operator/setup",
-			"/v1/acl/auth-methods", "/v1/acl/auth-method/log", "/v1/acl/binding-rules", "/v1/acl/binding-rule/RULE"),
+		gets("/v1/acl/auth-methods", "/v1/acl/auth-method/log", "/v1/acl/binding-rules", "/v1/acl/binding-rule/RULE"),
 		[]request{
 			{"PUT", "/v1/acl/auth-method", s.authMethod(t, "new")},
 			{"PUT", "/v1/acl/auth-method/new", s.authMethod(t, "new")},
@@ -110,65 +154,34 @@ func level7Requests(t *testing.T) []request {
 			{"POST", "/v1/acl/logout", ""},
 			{"DELETE", "/v1/acl/binding-rule/RULE", ""},
 			{"DELETE", "/v1/acl/auth-method/new", ""},
-			{"PUT", "/v1/agent/token/default", `{"Token": ""}`},
-			{"OPTIONS", "/_status/cluster", ""},
-			{"OPTIONS", "/v1/agent/drain", ""},
-			{"OPTIONS", "/v1/coordinate/update", ""},
 		},
 	)
 }
 
-// level7Calls are command lines that 0.2.0 added.
-var level7Calls = []string{
-	"acl auth-method list", "acl auth-method read -name log", "acl auth-method read -name missing", "acl binding-rule list -method log",
-	"login -method log -bearer-token-file " + identityFile, "logout",
-	"snapshot verify " + encryptedFile, "snapshot verify -identity-file " + identityFile + " " + encryptedFile,
-	"snapshot restore -dry-run -identity-file " + identityFile + " " + encryptedFile,
-}
-
-// checkRoutes compares responses and exit codes with those of the release.
+// checkRoutes compares responses and exit codes with those of the previous release.
 func checkRoutes(t *testing.T, d *deployment, binary string) {
 	t.Helper()
 	p := d.servers[0]
+	p.must(t, "PUT", "/v1/acl/auth-method", dataset("routes").authMethod(t, "routes"))
 	ids := []string{
 		"SESSION", p.create(t, "PUT", "/v1/session/create", `{"Node": "log-db", "TTL": "1h", "NodeChecks": []}`),
 		"QUERY", p.create(t, "POST", "/v1/query", `{"Name": "routes", "Service": {"Service": "new"}}`),
 		"POLICY", p.create(t, "PUT", "/v1/acl/policy", `{"Name": "routes"}`),
 		"ROLE", p.create(t, "PUT", "/v1/acl/role", `{"Name": "routes"}`),
 		"TOKEN", decode[struct{ AccessorID string }](t, p.must(t, "PUT", "/v1/acl/token", "{}")).AccessorID,
+		"RULE", p.create(t, "PUT", "/v1/acl/binding-rule", `{"AuthMethod": "routes", "BindType": "service", "BindName": "routes"}`),
 	}
-	requests, calls, files := slices.Concat(nodeRequests, clusterRequests), deploymentCalls, []string{backupFile}
-	if hasLevel7() {
-		requests, calls, files = append(requests, level7Requests(t)...), slices.Concat(calls, level7Calls), append(files, encryptedFile, identityFile)
-		p.must(t, "PUT", "/v1/acl/auth-method", dataset("routes").authMethod(t, "routes"))
-		ids = append(ids, "RULE", p.create(t, "PUT", "/v1/acl/binding-rule", `{"AuthMethod": "routes", "BindType": "service", "BindName": "routes"}`))
-	}
-	if hasLevel11() {
-		requests = append(requests, level11Requests...)
-		calls = append(calls, level11Calls...)
-	}
-	if hasLevel14() {
-		requests = append(requests, level14Requests...)
-		calls = append(calls, level14Calls...)
-	}
-	if hasLevel16() {
-		requests = append(requests, level16Requests...)
-		calls = append(calls, level16Calls...)
-	}
-	if hasLevel17() {
-		requests = append(requests, level17Requests...)
-		calls = append(calls, level17Calls...)
-	}
+	requests := slices.Concat(nodeRequests, clusterRequests, loginRequests(t))
 	client := &http.Client{Transport: authorized{p.http.Transport, strings.NewReplacer(ids...)}}
 	sameResponses(t, "server.txt", "Responses of a server with TLS and ACLs: status, headers and JSON fields.", client, p.url, requests)
 	sameResponses(t, "client.txt", "Responses of a client node: status, headers and JSON fields.", client, d.client.url, nodeRequests)
 
-	for _, file := range files {
-		if err := os.Symlink(recordedPath(t, file), filepath.Join(d.dir, file)); err != nil {
+	for _, file := range []string{backupFile, encryptedFile, identityFile} {
+		if err := os.Symlink(previous.path(t, file), filepath.Join(d.dir, file)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	d.cli(binary).sameExits(t, "exits-server.txt", "Exit codes of holdfast with these arguments, against a server with TLS and ACLs.", calls)
+	d.cli(binary).sameExits(t, "exits-server.txt", "Exit codes of holdfast with these arguments, against a server with TLS and ACLs.", deploymentCalls)
 }
 
 // cli returns the command line, with the management token and the address of the first server.

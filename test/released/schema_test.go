@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
@@ -40,12 +42,12 @@ func directory(t *testing.T) *terraform.Dir {
 	return tf
 }
 
-// TestSchema checks that every attribute of the release's provider, resources and data sources still exists with the
+// TestSchema checks that every attribute of the previous release's provider, resources and data sources still exists with the
 // same type, and can still be set and read as before.
 func TestSchema(t *testing.T) {
 	t.Parallel()
 	now := attributes(t, directory(t).Must(t, 0, "providers", "schema", "-json"))
-	lines := recorded(t, "schema.txt", "Attributes of the provider, its resources and data sources.", func() (lines []string) {
+	lines := previous.recorded(t, "schema.txt", "Attributes of the provider, its resources and data sources.", func() (lines []string) {
 		for _, name := range slices.Sorted(maps.Keys(now)) {
 			lines = append(lines, name+": "+now[name].String())
 		}
@@ -183,12 +185,12 @@ func has(lines []string, name string) bool {
 
 var variable = regexp.MustCompile(`(?ms)^variable "(\w+)" \{\n(.*?)^\}`)
 
-// TestExamples validates the release's example configurations. Each example becomes a module of a single root
+// TestExamples validates the previous release's example configurations. Each example becomes a module of a single root
 // configuration.
 func TestExamples(t *testing.T) {
 	t.Parallel()
 	tf := directory(t)
-	files, err := filepath.Glob(filepath.Join(*release, "examples", "*.tf"))
+	files, err := filepath.Glob(filepath.Join(previous.commit, "examples", "*.tf"))
 	if err != nil || len(files) == 0 {
 		t.Fatalf("no examples: %v", err)
 	}

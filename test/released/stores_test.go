@@ -1,6 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs
+
 package released
 
 import (
@@ -13,6 +15,7 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -52,14 +55,16 @@ raft_logstore { backend = %[4]q }
 wal_failover  = "path=%[1]s/side"
 `
 
-// TestStores starts an engine on stores that the release wrote, captured while their data disk hung. Some keys are in a
+// TestStores starts an engine on stores that each release wrote, captured while their data disk hung. Some keys are in a
 // snapshot, some in the log, and some only on the side disk.
-func TestStores(t *testing.T) {
+func TestStores(t *testing.T) { forEachRelease(t, checkStores) }
+
+func checkStores(t *testing.T, r release) {
 	for _, backend := range []string{"wal", "boltdb"} {
 		t.Run(backend, func(t *testing.T) {
 			t.Parallel()
-			archive := "store-" + backend + ".tar.gz"
-			if *update {
+			archive := r.path(t, "store-"+backend+".tar.gz")
+			if r.recording() {
 				writeStore(t, backend, archive)
 			}
 			p := newProgram(t)
@@ -97,10 +102,10 @@ func (p *program) engine(t *testing.T, archive, backend string) *api.Client {
 	}
 	defer log.Close()
 	cmd.Stdout, cmd.Stderr = log, log
-	terminate := startProcess(t, cmd)
+	engine := startChild(t, cmd)
 	leads := false
 	t.Cleanup(func() {
-		err := terminate()
+		err := engine.end(syscall.SIGTERM)
 		if err != nil || !leads {
 			b, _ := os.ReadFile(log.Name())
 			t.Errorf("the engine: %v\n%s", err, b)

@@ -1,245 +1,278 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
+//go:build programs && long
+
 package released
 
 import (
-	"bytes"
+	"crypto/sha256"
+	"encoding/base64"
 	"errors"
 	"fmt"
-	"io"
-	"net/http"
+	"io/fs"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
-	"github.com/hashicorp/consul/sdk/freeport"
+	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
-// server is an engine of a cluster that is upgraded.
-type server struct {
-	name, http string
-	args       []string
-	log        syncedBuffer
-	terminate  func() error
+// The tests in this file do not run in parallel, because a starved cluster would fail writes.
+
+// protections lists the ways in which the nodes of a deployment authenticate each other.
+var protections = []struct {
+	name string
+	use  func(d *deployment, t *testing.T, binary string)
+}{
+	{"TLS", (*deployment).useTLS},
+	{"gossip key", func(d *deployment, _ *testing.T, _ string) { d.useGossipKey() }},
 }
 
-// syncedBuffer collects the output of a process. It is safe for concurrent use.
-type syncedBuffer struct {
-	mu sync.Mutex
-	b  bytes.Buffer
+// useGossipKey configures the nodes like those of Consul: they share a key, and find each other with retry_join.
+func (d *deployment) useGossipKey() {
+	var join []string
+	for _, p := range d.servers {
+		join = append(join, p.address)
+		p.config["bootstrap_expect"] = len(d.servers)
+	}
+	for _, p := range d.nodes() {
+		delete(p.config, "servers")
+		delete(p.config, "cluster")
+		p.config["retry_join"] = join
+		p.config["encrypt"] = base64.StdEncoding.EncodeToString([]byte("0123456789abcdef"))
+	}
 }
 
-func (b *syncedBuffer) Write(p []byte) (int, error) {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.Write(p)
+// An upgrade is a deployment of three servers with default-deny ACLs, and the datasets that it has received.
+type upgrade struct {
+	*deployment
+	written map[dataset][]string
 }
 
-func (b *syncedBuffer) String() string {
-	b.mu.Lock()
-	defer b.mu.Unlock()
-	return b.b.String()
-}
-
-func (s *server) start(t *testing.T, program string) {
+// startUpgrade founds a cluster with the binary of a release, and writes the first dataset.
+func startUpgrade(t *testing.T, r release, protect func(*deployment, *testing.T, string)) upgrade {
 	t.Helper()
-	cmd := exec.Command(program, s.args...)
-	cmd.Stdout, cmd.Stderr = &s.log, &s.log
-	s.terminate = startProcess(t, cmd)
+	binary := r.binary(t)
+	u := upgrade{newDeployment(t, r, "a", "b", "c"), map[dataset][]string{}}
+	protect(u.deployment, t, binary)
+	u.start(t, binary, nil)
+	u.servers[0].raiseLevel(t, r.level) // a cluster may begin below its release's level
+	u.denyByDefault(t)
+	u.stage(t, "founded")
+	return u
 }
 
-// end stops the server if it is running, and returns its exit error.
-func (s *server) end() error {
-	if s.terminate == nil {
-		return nil
-	}
-	defer func() { s.terminate = nil }()
-	return s.terminate()
-}
-
-// change restarts a server with another binary, and waits until it has a leader and has caught up.
-func (s *server) change(t *testing.T, program string) {
+// stage writes another dataset, and checks that every node returns and enforces all datasets unchanged.
+func (u upgrade) stage(t *testing.T, name dataset) {
 	t.Helper()
-	if err := s.end(); err != nil {
-		t.Fatalf("%s: %v\n%s", s.name, err, s.log.String())
+	name.write(t, u.deployment)
+	for _, p := range u.nodes() {
+		p.waitReady(t)
 	}
-	s.start(t, program)
-	c := s.client(t)
-	defer c.Close()
-	cluster.Eventually(t, s.name+" to serve", func() error {
-		st, err := c.Stores(t.Context())
-		if err != nil {
-			return err
+	u.written[name] = slices.Concat(name.read(t, u.servers[0]), name.readLocal(t, u.deployment))
+	for s, want := range u.written {
+		for _, p := range u.nodes() {
+			containsAll(t, fmt.Sprintf("stage %s, node %s", name, p.name), slices.Concat(s.read(t, p), s.readLocal(t, u.deployment)), want)
+			s.checkEnforced(t, p)
 		}
-		p := st.Stores[0].Partitions[0]
-		if p.Leader == "" || p.Waiting != "" || p.AppliedIndex < p.CommitIndex {
-			return fmt.Errorf("%+v", p)
-		}
-		return nil
-	})
+	}
 }
 
-func (s *server) client(t *testing.T) *api.Client {
+// replace restarts a server with another binary. Server b always restarts from a raft snapshot, and the others from their logs.
+func (u upgrade) replace(t *testing.T, p *process, binary string) {
 	t.Helper()
-	c, err := api.New(api.Config{Addresses: []string{s.http}})
-	if err != nil {
-		t.Fatal(err)
+	if p.name != "b" {
+		p.restart(t, binary, nil)
+		return
 	}
-	return c
+	p.restart(t, binary, frequentSnapshots)
+	u.waitSnapshots(t, p)
 }
 
-// knowsServers checks an upgraded server while the others run the first release, which does not report server health.
-// The upgraded server must still list all members, and must reject catalog requests with an error that mentions the
-// older version.
-func (s *server) knowsServers(t *testing.T) {
+// roll upgrades all nodes from the previous release, rolls all servers back, and upgrades them again. Each release leads a
+// mixed cluster once, and has a client node of the other. No write may fail.
+func (u upgrade) roll(t *testing.T) {
 	t.Helper()
-	get := func(path string) (int, string) {
-		t.Helper()
-		resp, err := http.Get("http://" + s.http + path)
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer func() { _ = resp.Body.Close() }()
-		b, err := io.ReadAll(resp.Body)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return resp.StatusCode, string(b)
+	before, now := previous.binary(t), terraform.Built(t)
+	a, b, c := u.servers[0], u.servers[1], u.servers[2]
+	finishServers := startWriter(t, "through-servers/", u.servers...)
+	finishClient := startWriter(t, "through-old-client/", u.client)
+	u.replace(t, b, before)
+	u.replace(t, a, now)
+	a.checkLevel(t, formatlevel.Floor)
+	u.lead(t, a)
+	u.stage(t, "mixed")
+	u.replace(t, b, now)
+	u.replace(t, c, now)
+	u.stage(t, "upgraded")
+	waitEqualHashes(t, u.servers)
+	finishClient()
+
+	u.client.restart(t, now, nil)
+	finishClient = startWriter(t, "through-new-client/", u.client)
+	u.replace(t, b, before)
+	u.lead(t, b)
+	u.stage(t, "mixed-again")
+	u.replace(t, a, before)
+	u.replace(t, c, before)
+	u.stage(t, "rolled-back")
+	waitEqualHashes(t, u.servers)
+
+	for _, p := range u.servers {
+		u.replace(t, p, now)
 	}
-	if status, text := get("/v1/agent/members"); status != http.StatusOK || strings.Count(text, `"Status":1`) != 3 {
-		t.Errorf("members: %d %s", status, text)
+	a.checkLevel(t, formatlevel.Floor)
+	a.raiseLevel(t, formatlevel.Latest)
+	u.stage(t, "final")
+	finishClient()
+	finishServers()
+	for s := range u.written {
+		s.checkCascade(t, u.client)
 	}
-	began := time.Now()
-	if status, text := get("/v1/catalog/nodes"); status != http.StatusConflict || !strings.Contains(text, "runs an older version") {
-		t.Errorf("nodes, after %v: %d %s", time.Since(began), status, text)
+	waitEqualHashes(t, u.servers)
+}
+
+// TestRollingUpgrade upgrades a cluster of the previous release under load, and rolls it back.
+func TestRollingUpgrade(t *testing.T) {
+	for _, protection := range protections {
+		t.Run(protection.name, func(t *testing.T) { startUpgrade(t, previous, protection.use).roll(t) })
 	}
 }
 
-// TestUpgrade upgrades a cluster from the released binary under write load, one server at a time, and rolls one server
-// back and forward again. Until the level is raised, every server can read what the others write and can be rolled
-// back.
-//
-//holdfast:suite testupgrade
-func TestUpgrade(t *testing.T) {
-	before, now := os.Getenv("HOLDFAST_RELEASED_BINARY"), os.Getenv("HOLDFAST_BINARY")
-	switch {
-	case before == "":
-		t.Skip("requires HOLDFAST_RELEASED_BINARY: run make testupgrade")
-	case *release == firstRelease:
-		upgradeFirstRelease(t, before, now)
-	default:
-		upgradeDeployment(t, before, now)
+// TestRollingUpgradeBelowFloor does the same with a cluster whose level was not raised after its last upgrade.
+func TestRollingUpgradeBelowFloor(t *testing.T) {
+	founder := releases[len(releases)-2]
+	if founder.level == previous.level {
+		t.Skip("the previous release has added no level")
 	}
+	before := previous.binary(t)
+	u := startUpgrade(t, founder, (*deployment).useTLS)
+	u.stop(t)
+	u.start(t, before, nil)
+	u.servers[0].checkLevel(t, founder.level)
+	u.roll(t)
 }
 
-func upgradeFirstRelease(t *testing.T, before, now string) {
-	dir := t.TempDir()
-	ports := freeport.GetN(t, 6)
-	var join, addresses []string
-	for i, name := range []string{"a", "b", "c"} {
-		join = append(join, fmt.Sprintf("%s=127.0.0.1:%d", name, ports[i]))
-	}
-	var servers []*server
-	for i, name := range []string{"a", "b", "c"} {
-		s := &server{name: name, http: fmt.Sprintf("127.0.0.1:%d", ports[3+i])}
-		s.args = []string{"start", "--store=path=" + filepath.Join(dir, name), fmt.Sprintf("--listen-addr=127.0.0.1:%d", ports[i]), "--http-addr=" + s.http,
-			"--join=" + strings.Join(join, ",")}
-		s.start(t, before)
-		servers, addresses = append(servers, s), append(addresses, s.http)
-	}
-	t.Cleanup(func() {
-		for _, s := range servers {
-			_ = s.end() // the test has already checked the relevant exits
-		}
-	})
-	all, err := api.New(api.Config{Addresses: addresses})
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer all.Close()
-	cluster.Eventually(t, "a leader", func() error { return all.Put(t.Context(), "k", []byte("v"), api.Write{}) })
+// TestRollingUpgradeRefused tries to skip a release in a rolling upgrade, and then follows the remedy in the error.
+func TestRollingUpgradeRefused(t *testing.T) {
+	old := releases[len(releases)-2]
+	for _, protection := range protections {
+		t.Run(protection.name, func(t *testing.T) {
+			before, now := old.binary(t), terraform.Built(t)
+			u := startUpgrade(t, old, protection.use)
+			a := u.servers[0]
+			finish := startWriter(t, "through-client/", u.client)
 
-	acknowledged, stop := []string{}, make(chan struct{})
-	var writing sync.WaitGroup
-	writing.Go(func() {
-		for i := 0; ; i++ {
-			key := fmt.Sprint("w/", i)
-			switch err := all.Put(t.Context(), key, []byte(key), api.Write{}); {
-			case err == nil:
-				acknowledged = append(acknowledged, key)
-			case !errors.Is(err, api.ErrOutcomeUnknown): // the released binary drops client connections when it stops
-				t.Errorf("%s: %v", key, err)
-			}
-			if i%10 == 0 {
-				key := fmt.Sprint("deleted/", i)
-				for _, err := range []error{all.Put(t.Context(), key, nil, api.Write{}), all.Delete(t.Context(), key, api.Write{})} {
-					if err != nil && !errors.Is(err, api.ErrOutcomeUnknown) {
-						t.Errorf("%s: %v", key, err)
-					}
+			a.stop(t)
+			files := hashFiles(t, filepath.Join(u.dir, "data"), "a1", "a2")
+			refusal := a.startRefused(t, now)
+			for _, remedy := range []string{previous.version, "stop all"} {
+				if !strings.Contains(strings.ToLower(refusal), remedy) {
+					t.Errorf("the refusal does not mention %q:\n%s", remedy, refusal)
 				}
 			}
-			select {
-			case <-stop:
-				return
-			case <-t.Context().Done(): // the test failed
-				return
-			case <-time.After(5 * time.Millisecond):
+			if diff := cmp.Diff(files, hashFiles(t, filepath.Join(u.dir, "data"), "a1", "a2")); diff != "" {
+				t.Errorf("the refused start has changed files:\n%s", diff)
 			}
-		}
-	})
-	for i, s := range servers {
-		s.change(t, now)
-		if i == 0 {
-			s.knowsServers(t)
-		}
-	}
-	servers[1].change(t, before) // roll back
-	servers[1].change(t, now)
-	waitEqualHashes(t, servers)
-	level, err := all.Level(t.Context(), "")
-	if err != nil || level.Level != 1 || level.Known < 2 {
-		t.Errorf("the level before it is raised: %+v, %v", level, err)
-	}
-	cluster.Eventually(t, "the level to be raised", func() error { return all.RaiseLevel(t.Context(), "") })
-	interval := "1s"
-	cluster.Eventually(t, "a shorter hash interval", func() error { return all.SetSettings(t.Context(), map[string]*string{hashInterval: &interval}) })
-	for _, s := range servers { // a restart must be able to read the new formats
-		s.change(t, now)
-	}
-	close(stop)
-	writing.Wait()
-	keys, _, err := all.Keys(t.Context(), "w/", "", api.Read{Consistency: api.Consistent})
-	if err != nil {
-		t.Fatal(err)
-	}
-	for _, key := range acknowledged {
-		if !slices.Contains(keys, key) {
-			t.Errorf("the acknowledged key %s is missing", key)
-		}
-	}
-	t.Logf("%d writes were acknowledged", len(acknowledged))
+			for _, p := range u.servers[1:] {
+				p.waitReady(t)
+				p.checkLevel(t, old.level)
+			}
 
-	// A rollback is no longer possible. The released binary must report that and leave the data unchanged.
-	if err := servers[2].end(); err != nil {
-		t.Fatal(err)
+			a.start(t, before, nil)
+			a.waitReady(t)
+			u.stage(t, "refused")
+			finish()
+
+			u.stop(t)
+			u.start(t, now, nil)
+			a.checkLevel(t, formatlevel.Floor)
+			u.stage(t, "upgraded")
+			waitEqualHashes(t, u.servers)
+		})
 	}
-	servers[2].start(t, before)
-	cluster.Eventually(t, "a refusal", func() error {
-		if !strings.Contains(servers[2].log.String(), "newer version") {
-			return errors.New("the log does not mention a newer version")
+}
+
+// startRefused starts a binary that must exit with an error, and returns its output.
+func (p *process) startRefused(t *testing.T, binary string) string {
+	t.Helper()
+	logged := len(p.log())
+	p.start(t, binary, nil)
+	select {
+	case <-p.running.exited:
+	case <-time.After(time.Minute):
+		t.Fatalf("%s is still running", p.name)
+	}
+	if p.running.err == nil {
+		t.Errorf("%s has exited without an error", p.name)
+	}
+	p.running = nil
+	return p.log()[logged:]
+}
+
+// hashFiles returns the mode of everything in some folders of dir, and the hash of each regular file.
+func hashFiles(t *testing.T, dir string, folders ...string) map[string]string {
+	t.Helper()
+	root, files := os.DirFS(dir), map[string]string{}
+	for _, folder := range folders {
+		err := fs.WalkDir(root, folder, func(path string, d fs.DirEntry, err error) error {
+			if err != nil {
+				return err
+			}
+			info, err := d.Info()
+			if err != nil {
+				return err
+			}
+			var content []byte
+			if info.Mode().IsRegular() {
+				content, err = fs.ReadFile(root, path)
+			}
+			files[path] = fmt.Sprintf("%v %x", info.Mode(), sha256.Sum256(content))
+			return err
+		})
+		if err != nil {
+			t.Fatal(err)
 		}
-		return nil
-	})
-	_ = servers[2].end() // it has already exited
-	servers[2].change(t, now)
-	waitEqualHashes(t, servers)
+	}
+	return files
+}
+
+func (p *process) restart(t *testing.T, binary string, overrides map[string]any) {
+	t.Helper()
+	p.stop(t)
+	p.start(t, binary, overrides)
+	p.waitReady(t)
+}
+
+// lead transfers the leadership of all partitions to a server.
+func (d *deployment) lead(t *testing.T, to *process) {
+	t.Helper()
+	for _, partition := range to.partitions {
+		cluster.Eventually(t, to.name+" to lead "+partition, func() error {
+			var id string
+			for _, s := range decode[api.RaftConfiguration](t, to.must(t, "GET", "/v1/operator/raft/configuration?stale&partition="+partition, "")).Servers {
+				if s.Node == to.name && s.Leader {
+					return nil
+				}
+				if s.Node == to.name {
+					id = s.ID
+				}
+			}
+			err := errors.New("another server leads")
+			for _, p := range d.servers { // only the leader accepts the request
+				_, refused := p.as(t, managementToken, "POST", "/v1/operator/raft/transfer-leader?id="+id+"&partition="+partition, "")
+				err = errors.Join(err, refused)
+			}
+			return err
+		})
+	}
 }
