@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
-// This file derives configuration keys from agentapi.Options. Released options also have a field in File, which takes
+// This file derives configuration keys from agentapi.Options. Some options also have a field in File, which takes
 // precedence. Every other option is plain: it passes through File.Options and Config.Options to node.Config.Options, and
 // is decoded, validated, hashed and reported without any code of its own.
 
@@ -118,7 +118,7 @@ func (f *File) setOptions(o agentapi.Options) {
 // marshalWithOptions encodes keys, and adds the plain options that are set in o.
 func marshalWithOptions(keys any, o agentapi.Options) ([]byte, error) {
 	if reflect.ValueOf(o).IsZero() {
-		return json.Marshal(keys) // keeps the order of keys that released versions write
+		return json.Marshal(keys) // keeps the order of the keys, so that an upgrade does not change the file
 	}
 	var tree, options map[string]any
 	if err := recode(&tree, keys); err != nil {

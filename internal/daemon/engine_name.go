@@ -23,7 +23,7 @@ import (
 // A node's name comes from its directory unless one is configured. The host name and the position in retry_join only
 // name a node that has never run.
 //
-// If retry_join listed all servers, earlier releases named them n1, n2 and so on, regardless of node_name. Now a server
+// If retry_join listed all servers, releases up to 0.1.1 named them n1, n2 and so on, regardless of node_name. Now a server
 // keeps its node_name unless its store, its certificate or its cluster already uses such a numbered name.
 
 // errListed means that the cluster names a server after its position in retry_join.

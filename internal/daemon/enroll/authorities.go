@@ -40,7 +40,7 @@ func readAuthorities(d pki.Dir) (all authority.List, err error) {
 	return all, failedRead(err)
 }
 
-// receiveOffer reads the first message of a server. One of an earlier release sends none, and has no authorities.
+// receiveOffer reads the first message of a server. One that has not selected ALPNWithOffer sends none.
 func receiveOffer(conn *tls.Conn) (_ authority.List, current bool, err error) {
 	if conn.ConnectionState().NegotiatedProtocol != enrollproto.ALPNWithOffer {
 		return nil, true, nil

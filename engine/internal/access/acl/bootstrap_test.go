@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Earlier versions created management tokens without the bootstrap record.
+// Releases up to 0.1.1 created management tokens without the bootstrap record.
 func TestBootstrapResetIndex(t *testing.T) {
 	t.Parallel()
 	const management = `"Policies":[{"ID":"` + acl.ManagementID + `"}]`

@@ -38,7 +38,7 @@ func uniformPolicy(id, name, description string, access Access) api.ACLPolicy {
 }
 
 // BootstrapResetIndex reports whether ACL bootstrap is closed, and the index that an operator needs to reopen it. Bootstrap
-// is closed if the bootstrap record exists. Any valid management token closes it too, because earlier versions wrote the
+// is closed if the bootstrap record exists. Any valid management token closes it too, because releases up to 0.1.1 wrote the
 // record only during a bootstrap.
 func BootstrapResetIndex(c kv.Catalog) (index uint64, closed bool) {
 	if o, ok := c.Object(kv.ACL, BootstrapName); ok {

@@ -55,7 +55,7 @@ func LogWarnings(log hclog.Logger, p *api.ACLPolicy) {
 	}
 }
 
-// LogAllWarnings is LogWarnings for every stored policy, which an earlier version, a restore or a migration may have written.
+// LogAllWarnings is LogWarnings for every stored policy, because a restore or a migration may have written it.
 func LogAllWarnings(log hclog.Logger, c kv.Catalog) {
 	for _, o := range c.Objects(kv.ACL, PolicyPrefix) {
 		LogWarnings(log, new(Decode[api.ACLPolicy](&o)))

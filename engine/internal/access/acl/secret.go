@@ -21,8 +21,8 @@ import (
 // Snapshots do not contain settings. Only the explicit value erases, so that a restore into a new cluster loses nothing
 // before the operator has set it.
 
-// secretMember is the JSON member that holds a secret. It is not SecretID or Token, because an earlier version that restores
-// the object would return those to callers that may only read.
+// secretMember is the JSON member that holds a secret. It is not SecretID or Token, so that decoding an object
+// for a response never yields the secret.
 const secretMember = "ReadableSecret"
 
 // SecretsReadable reports whether the cluster stores and returns secrets.

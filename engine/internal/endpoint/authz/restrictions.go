@@ -97,7 +97,7 @@ func (g *Guard) Restrict(r *http.Request, relayedToDeny func(*http.Request) bool
 var ErrPermissiveCluster = fmt.Errorf(`%w: this node is configured with acl.default_policy = "deny", but its cluster does not deny by default`, acl.ErrDenied)
 
 // RequireDeny prepares a request for the relay of a client node. If the node is configured to deny by default, the server that
-// receives the request must do so too. Earlier releases ignore that condition, so the node also checks the policy itself.
+// receives the request must do so too. The node also checks the policy itself.
 func (g *Guard) RequireDeny(r *http.Request) (*http.Request, error) {
 	if !g.Restrictions.ACL.Deny {
 		return r, nil

@@ -46,7 +46,7 @@ func RefuseAuthorities(change map[string]*string) error {
 	return nil
 }
 
-// ReadableSettings omits the settings whose names the caller may not read. Earlier releases accepted a name with a secret,
+// ReadableSettings omits the settings whose names the caller may not read. Releases up to 0.4.0 accepted a name with a secret,
 // which only a caller that can reset it sees.
 func (g *Guard) ReadableSettings(ctx context.Context, s api.Settings) (api.Settings, error) {
 	if g.Setup.IsOwner(secretIn(ctx)) {

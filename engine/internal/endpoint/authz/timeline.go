@@ -91,7 +91,7 @@ func (g *Guard) checksTokens(ctx context.Context) error {
 // untypedSummaries matches the stored findings with names whose kinds they share with public ones.
 var untypedSummaries = regexp.MustCompile(`of this node's (health checks|services and checks)|certificates are revoked`)
 
-// hideUntypedNames removes the detail of the findings in which earlier releases have named services and client nodes.
+// hideUntypedNames removes the detail of the findings in which releases up to 0.4.0 have named services and client nodes.
 func hideUntypedNames(e *api.TimelineEvent) {
 	kind := health.Kind(e.Subject)
 	named := kind == health.Services || kind == health.Revoked || untypedSummaries.MatchString(e.Summary)
