@@ -20,12 +20,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/certs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/cluster"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/data"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/debug"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/entrypoint"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/history"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/host"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/keys"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/operator"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/sessions"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/snapshot"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/transfer"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/watches"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -95,11 +99,15 @@ func commands() command.Set {
 		certs.Commands(),
 		cluster.Commands(),
 		daemon.Commands(),
-		data.Commands(),
 		debug.Commands(),
+		history.Commands(),
 		host.Commands(),
+		keys.Commands(),
 		operator.Commands(),
+		sessions.Commands(),
 		snapshot.Commands(),
+		transfer.Commands(),
+		watches.Commands(),
 	)
 }
 

@@ -15,8 +15,11 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/data"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/history"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/keys"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/operator"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/sessions"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/transfer"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
@@ -78,7 +81,8 @@ func (s *site) tryAs(tokenFile, line string) (string, error) {
 	var out strings.Builder
 	args := append(strings.Fields(line)[1:], "-http-addr", s.address, "-token-file", tokenFile)
 	env := command.Env{Stdin: strings.NewReader(""), Stdout: &out, Stderr: &out, Getenv: func(string) string { return "" }}
-	if code := command.NewSet(data.Commands(), operator.Commands()).Run(s.t.Context(), args, env); code != 0 {
+	commands := command.NewSet(history.Commands(), keys.Commands(), operator.Commands(), sessions.Commands(), transfer.Commands())
+	if code := commands.Run(s.t.Context(), args, env); code != 0 {
 		return "", fmt.Errorf("%s: %s", line, out.String())
 	}
 	return out.String(), nil

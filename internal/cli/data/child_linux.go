@@ -1,8 +1,0 @@
-// Copyright (c) The Holdfast Authors
-// SPDX-License-Identifier: MPL-2.0
-
-package data
-
-import "syscall"
-
-func terminateWithParent(attr *syscall.SysProcAttr) { attr.Pdeathsig = syscall.SIGTERM }

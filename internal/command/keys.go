@@ -1,0 +1,45 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package command
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
+)
+
+// Key returns the key or prefix that an argument names.
+func (env *Env) Key(arg string) string {
+	if env.Profile.Has(profile.KeyPaths) {
+		return strings.TrimPrefix(strings.TrimPrefix(arg, "/"), "/") // Consul's command removes one, and its client another
+	}
+	return arg
+}
+
+// CheckNewKey refuses a key that Key would change.
+func (env *Env) CheckNewKey(key string) error {
+	if env.Key(key) != key {
+		return Usage("the key %q must not start with a slash", key)
+	}
+	return nil
+}
+
+// Value returns the value that an argument stands for: standard input for "-", the content of a file for "@FILE", or the argument itself.
+func (env *Env) Value(arg string) (value []byte, err error) {
+	switch {
+	case arg == "-":
+		value, err = io.ReadAll(env.Stdin)
+	case strings.HasPrefix(arg, "@"):
+		value, err = os.ReadFile(arg[1:])
+	default:
+		value = []byte(arg)
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the value: %w", err)
+	}
+	return value, nil
+}
