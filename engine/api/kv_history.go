@@ -92,7 +92,7 @@ type KVHistory struct {
 	Gaps []string `json:",omitempty"`
 	// Next is the Page.After of the following page, or empty.
 	Next string `json:",omitempty"`
-	// CanUndo means that the partition has the format level for Client.Undo.
+	// CanUndo is always true. Without it, the command line and the console of the previous release offer no undo.
 	CanUndo bool `json:",omitempty"`
 	// LatestDeletion is set on request, unless there is none or its keys exist again. It spans the deletions of a whole run.
 	LatestDeletion *KVUndo `json:",omitempty"`

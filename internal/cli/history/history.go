@@ -235,10 +235,7 @@ func (o *kvHistory) notes(h *api.KVHistory) []string {
 		notes = append(notes, "There are older runs. Use -runs to list them.")
 	}
 	latest := &h.Revisions[0]
-	switch {
-	case !h.CanUndo:
-		return append(notes, o.restoreHint(h)...)
-	case latest.Action == api.KVSet && latest.Before != nil && !latest.Before.Locked && len(h.Runs) > 0 && repeatsKey(&h.Runs[0]):
+	if latest.Action == api.KVSet && latest.Before != nil && !latest.Before.Locked && len(h.Runs) > 0 && repeatsKey(&h.Runs[0]) {
 		return append(notes, "To undo only the latest change of this key: "+undoCommand(api.KVUndo{Change: api.ChangeAt(latest.Index), KVKeys: o.query.KVKeys}))
 	}
 	return notes
@@ -246,21 +243,6 @@ func (o *kvHistory) notes(h *api.KVHistory) []string {
 
 // repeatsKey reports whether a run in the history of one key has changed it more than once.
 func repeatsKey(r *api.KVRun) bool { return cmp.Or(r.Selected, &r.KVRunPart).Requests > 1 }
-
-// restoreHint returns the next step in a cluster that cannot undo a change yet.
-func (o *kvHistory) restoreHint(h *api.KVHistory) []string {
-	i := slices.IndexFunc(h.Revisions, func(r api.KVRevision) bool { return r.Action == api.KVDelete || r.Action == api.KVDeleteTree })
-	if i < 0 || h.Revisions[i].Removed < 0 {
-		return nil
-	}
-	r := &h.Revisions[i]
-	undo := api.KVRestorePoint{KVKeys: o.query.KVKeys, At: r.UndoAt}
-	undo.Recurse = o.query.Recurse && r.Action == api.KVDeleteTree
-	if len(r.Key) > len(undo.Key) {
-		undo.Key = r.Key
-	}
-	return []string{"To return to the time before the latest deletion, which discards later writes: " + restoreCommand(undo)}
-}
 
 // FormatTime returns a time of the history in the form that -at accepts.
 func FormatTime(t time.Time) string { return t.UTC().Format("2006-01-02T15:04:05.000000Z") }

@@ -95,9 +95,10 @@ func explainUnknown(err error) error {
 }
 
 // needsTransactions reports whether sendEdits has changed nothing, for a reason that does not apply to plain writes.
+// Consul has no route for edits.
 func needsTransactions(err error) bool {
 	refused, ok := errors.AsType[*api.Error](err)
-	if ok && (refused.Status == http.StatusForbidden || refused.Status == http.StatusNotImplemented) {
+	if ok && refused.Status == http.StatusForbidden {
 		return true
 	}
 	return errors.Is(err, api.ErrNoKVUndo) || errors.Is(err, errStageFull)

@@ -25,9 +25,7 @@ func (o *kvHistory) printRuns(out io.Writer, h *api.KVHistory) {
 		for _, caveat := range caveatsOf(r) {
 			fmt.Fprintf(out, "    %s\n", caveat)
 		}
-		if h.CanUndo {
-			o.printUndos(out, r)
-		}
+		o.printUndos(out, r)
 	}
 }
 
@@ -54,7 +52,7 @@ func (o *kvHistory) printUndos(out io.Writer, r *api.KVRun) {
 func (o *kvHistory) printUndoOfAll(out io.Writer, h *api.KVHistory) {
 	oneWriter := o.query.Accessor != "" && o.query.Accessor != migrateproto.AnonymousID // an undo covers the changes of one
 	revertible := slices.ContainsFunc(h.Runs, func(r api.KVRun) bool { return r.Undo != nil })
-	if len(h.Runs) < 2 || !revertible || !h.CanUndo || !oneWriter || o.query.Deletions {
+	if len(h.Runs) < 2 || !revertible || !oneWriter || o.query.Deletions {
 		return
 	}
 	latest, oldest := &h.Runs[0], &h.Runs[len(h.Runs)-1]

@@ -32,7 +32,7 @@ func TestUndoOfAllRuns(t *testing.T) {
 	} {
 		o := kvHistory{query: api.KVHistoryQuery{KVKeys: api.KVKeys{Recurse: true}, Accessor: c.accessor}}
 		var out strings.Builder
-		o.printUndoOfAll(&out, &api.KVHistory{Runs: c.runs, CanUndo: true})
+		o.printUndoOfAll(&out, &api.KVHistory{Runs: c.runs})
 		if out.String() != c.want {
 			t.Errorf("%s: got %q, want %q", name, out.String(), c.want)
 		}

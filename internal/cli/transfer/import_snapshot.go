@@ -43,7 +43,7 @@ func (o *importFile) connectTables(ctx context.Context, file io.ReadSeeker, cont
 		case errors.Is(err, api.ErrPermissionDenied):
 			why = "the token lacks acl:write"
 		case errors.Is(err, migrate.ErrNotHoldfast):
-			why = "the cluster runs an older version"
+			why = "the cluster is not Holdfast"
 		case err != nil:
 			return nil, err
 		case t.to.Level >= formatlevel.Floor:

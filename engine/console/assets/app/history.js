@@ -46,14 +46,14 @@
       Time: (r) => h("time", { datetime: r.Time }, r.Time), Action: (r) => r.Action,
       By: by, Change: change,
     };
-    const runColumns = (canUndo) => ({
+    const runColumns = {
       Start: (r) => instant(r.Start), Run: (r) => [r.Summary, caveats(r).map((text) => note(text))], By: by,
-      Undo: (r) => !canUndo ? "–" : [r.Undo ? undoLink("Undo this run", r.Undo) : "All its keys have changed since.",
+      Undo: (r) => [r.Undo ? undoLink("Undo this run", r.Undo) : "All its keys have changed since.",
         note(r.Selected?.Undo && undoLink(`Undo only ${r.Selected.Summary}`, r.Selected.Undo))],
-    });
-    const runs = ({ Runs = [], MoreRuns, CanUndo }) => Runs.length > 0 && [section("Runs",
+    };
+    const runs = ({ Runs = [], MoreRuns }) => Runs.length > 0 && [section("Runs",
       h("p", { class: "hint" }, "A run is the changes that one token has made without a pause of 5 seconds.", MoreRuns && " holdfast kv history -runs lists older ones."),
-      table(runColumns(CanUndo), Runs)), section("Changes")];
+      table(runColumns, Runs)), section("Changes")];
     const undo = (r) => link(`Undo change ${r.Index}`, "undo", { change: r.Index, partition: scope.partition });
     const rewind = (r) => link("Restore to before this", "restore", { ...target(r), at: r.UndoAt });
     const latest = (d) => h("p", null, undoLink("Undo the latest deletion", d), ` (change ${d.Change})`);
@@ -71,7 +71,7 @@
       async refresh() {
         const query = { recurse: scope.recurse, partition: scope.partition, deletions, accessor, after: parameters.after, lines: "", runs: parameters.after ? null : shownRuns, "latest-deletion": deletions };
         const { value, stale } = await readLatest(kvPath(scope.key, "kv-history"), query);
-        const Undo = (r) => value.CanUndo && r.Action !== "snapshot-restore" ? undo(r) : rewind(r);
+        const Undo = (r) => r.Action === "snapshot-restore" ? rewind(r) : undo(r);
         patch(body, !value.Runs && value.LatestDeletion && latest(value.LatestDeletion), runs(value), table({ ...columns, Undo }, value.Revisions,
           value.Excluded ? "A setting excludes these keys from the history." : value.Gaps ? "The history is incomplete." : "No changes."));
         patch(facts, `The history starts at ${value.Since}. `, value.Gaps && `Changes may be missing: ${value.Gaps.join("; ")}. `,
