@@ -25,14 +25,13 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/google/uuid"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // Config is the complete, validated configuration of an engine.
@@ -267,11 +266,11 @@ func (f *File) serversFromJoin(c *Config, advertise string) error {
 // NodeID derives the default ID of a node from the cluster ID and the node's name, so that the agent and the engine
 // agree on it without sharing a file.
 func NodeID(clusterID, node string) string {
-	space, err := uuid.Parse(clusterID)
+	space, err := uuids.Parse(clusterID)
 	if err != nil {
-		space = uuid.NameSpaceURL // Validate rejects such an ID before the result is used
+		space = uuids.URL // Validate rejects such an ID before the result is used
 	}
-	return uuid.NewSHA1(space, []byte("node:"+node)).String()
+	return uuids.Derive(space, []byte("node:"+node)).String()
 }
 
 // derivedID derives a cluster's UUID from its name and its servers' addresses.
@@ -281,7 +280,7 @@ func derivedID(s *agentapi.Spec) string {
 		addresses = append(addresses, srv.Address)
 	}
 	slices.Sort(addresses)
-	return uuid.NewSHA1(uuid.NameSpaceURL, []byte("holdfast:"+s.Cluster.Name+":"+strings.Join(addresses, ","))).String()
+	return uuids.Derive(uuids.URL, []byte("holdfast:"+s.Cluster.Name+":"+strings.Join(addresses, ","))).String()
 }
 
 // withConfigKeys rewrites a spec's validation error to name configuration keys instead of spec attributes.

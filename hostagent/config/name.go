@@ -6,7 +6,7 @@ package config
 import (
 	"slices"
 
-	"github.com/google/uuid"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // WithName returns the configuration of the same node under another name, such as the one that its directory records. If
@@ -33,7 +33,7 @@ func (c *Config) WithName(name string) *Config {
 // defaultNodeID returns the ID of the node unless one is configured.
 func (c *Config) defaultNodeID() string {
 	if c.Client != nil {
-		return uuid.NewSHA1(uuid.NameSpaceURL, []byte("holdfast:client:"+c.Node)).String()
+		return uuids.Derive(uuids.URL, []byte("holdfast:client:"+c.Node)).String()
 	}
 	return NodeID(c.Cluster.ID, c.Node)
 }

@@ -10,10 +10,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/google/uuid"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // nameOrAddress matches the characters of host names, and of addresses with a port or zone.
@@ -54,7 +53,7 @@ func (f *File) CheckPlausible() error {
 		return refuse("bootstrap_expect", strconv.Itoa(f.BootstrapExpect), "negative", "Set it to the number of servers, or omit it.")
 	case f.LogLevel != "" && !slices.Contains(agentapi.LogLevels, logLevel(f.LogLevel)):
 		return refuse("log_level", f.LogLevel, "unknown value", "Use one of "+strings.Join(agentapi.LogLevels, ", ")+".")
-	case f.Cluster.ID != "" && uuid.Validate(f.Cluster.ID) != nil:
+	case f.Cluster.ID != "" && !uuids.Valid(f.Cluster.ID):
 		return refuse("cluster.id", f.Cluster.ID, "not a UUID", "Use the ID of the servers' cluster, or omit it.")
 	}
 	return nil

@@ -10,8 +10,8 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
@@ -199,7 +199,7 @@ func Apply(w Want) (string, error) {
 		err = makeDir(w.Path)
 	default:
 		made := *w.Store
-		made.StoreID, made.Replaces = uuid.NewString(), w.Store.StoreID
+		made.StoreID, made.Replaces = uuid.NewV4().String(), w.Store.StoreID
 		id, err = made.StoreID, store.Create(w.Path, made)
 	}
 	if err == nil && w.Owner != nil {

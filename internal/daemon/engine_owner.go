@@ -11,9 +11,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // An ownerToken caches the secret that identifies the machine's owner. The agent writes it to a file, and returns it to
@@ -47,7 +46,7 @@ func ownerTokenChecker(files []string) func(secret string) bool {
 }
 
 // mayBeOwner excludes ACL tokens, which are UUIDs. Every request with a token is checked, and must not wait for the boot disk.
-func mayBeOwner(secret string) bool { return uuid.Validate(secret) != nil }
+func mayBeOwner(secret string) bool { return !uuids.Valid(secret) }
 
 func (t *ownerToken) is(secret string) bool {
 	if t.matches(secret) {

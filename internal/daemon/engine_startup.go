@@ -11,8 +11,8 @@ import (
 	"os"
 	"strconv"
 	"syscall"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
@@ -104,7 +104,7 @@ func initStores(c *config.Config, log hclog.Logger) error {
 		if !errors.Is(err, store.ErrNoIdentity) {
 			continue // node.Start validates an existing store
 		}
-		id := store.Identity{Cluster: c.Cluster.Name, ClusterID: c.Cluster.ID, Node: c.Node, NodeID: c.NodeID, StoreID: uuid.NewString(), Defaults: consulChecksVersion}
+		id := store.Identity{Cluster: c.Cluster.Name, ClusterID: c.Cluster.ID, Node: c.Node, NodeID: c.NodeID, StoreID: uuid.NewV4().String(), Defaults: consulChecksVersion}
 		if err := store.CreateBeside(s.Path, id, unrelatedEntries(s.Path)); err != nil {
 			return err
 		}

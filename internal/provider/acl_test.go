@@ -11,10 +11,10 @@ import (
 	"strings"
 	"testing"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // TestAccACL covers the lifecycle of a cluster with ACLs. Policies, roles and tokens are created and repaired after
@@ -26,9 +26,9 @@ func TestAccACL(t *testing.T) {
 	const settings = `settings = { "acl.enabled" = "true", "acl.default_policy" = "deny" }`
 	var secret string
 	given := func(version, expression, rights string) { // configures the documentation's examples with a new secret
-		text := uuid.NewString()
+		text := uuid.NewV4().String()
 		if secret = text; expression != "var.app_token" {
-			secret = uuid.NewSHA1(uuid.NameSpaceOID, []byte(text)).String()
+			secret = uuids.Derive(uuids.OID, []byte(text)).String()
 		}
 		tf.env = append(tf.env, "TF_VAR_app_token="+text)
 		config := `output "accessor" { value = holdfast_acl_token.app.accessor_id }`

@@ -14,13 +14,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+	"uuid"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
 
@@ -88,7 +89,7 @@ func newApplication(t *testing.T) *application {
 	if err != nil {
 		t.Fatal(err)
 	}
-	a := &application{site: s, platform: newWorkdir(s), team: newWorkdir(s), admin: uuid.NewString(), token: uuid.NewString(), key: string(key)}
+	a := &application{site: s, platform: newWorkdir(s), team: newWorkdir(s), admin: uuid.NewV4().String(), token: uuid.NewV4().String(), key: string(key)}
 	a.platform.example("application/platform/main.tf")
 	a.platform.variable("directory", s.dir)
 	a.platform.variable("certificate_request", string(request))
@@ -212,7 +213,7 @@ resource "holdfast_acl_token" "t" {
 	team.variable("password_version", "2")
 	a.apply(team)
 	a.holds("orders/password", secondPassword)
-	reader := uuid.NewSHA1(uuid.NameSpaceOID, []byte(a.admin)).String()
+	reader := uuids.Derive(uuids.OID, []byte(a.admin)).String()
 	if err := seenIn(team.dir, reader); err != nil {
 		t.Error(err)
 	}

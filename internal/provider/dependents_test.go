@@ -6,8 +6,7 @@ package provider_test
 import (
 	"strings"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // dependent returns a resource of the test's cluster.
@@ -53,7 +52,7 @@ func TestAccTaint(t *testing.T) {
 func TestAccTokenWithLocation(t *testing.T) {
 	t.Parallel()
 	tf := newWorkdir(newSite(t, true))
-	secret := uuid.NewString()
+	secret := uuid.NewV4().String()
 	tf.configureNodes("nodes = { a = {} }", `tls = {}
 settings = { "acl.enabled" = "true", "acl.default_policy" = "deny" }`)
 	tf.file("acl.tf", dependent("holdfast_acl_policy", "app", `name = "app"

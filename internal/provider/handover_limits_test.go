@@ -11,9 +11,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"uuid"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/uuid"
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
@@ -179,7 +179,7 @@ func TestHandOverBesideChanges(t *testing.T) {
 		t.Run(fmt.Sprint("a rotated secret passes to a new token ", order), func(t *testing.T) {
 			h := h.in(t)
 			rotated := h.created(plainToken)
-			rotated.config = h.declare(plainToken.with("secret_id_wo", uuid.NewString()).with("secret_id_wo_version", 2)).config
+			rotated.config = h.declare(plainToken.with("secret_id_wo", uuid.NewV4().String()).with("secret_id_wo_version", 2)).config
 			changes := []change{rotated, h.declare(plainToken)}
 			planning, applying := h.start(), h.start()
 			for _, i := range order {

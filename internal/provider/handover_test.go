@@ -10,9 +10,9 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"uuid"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/uuid"
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
@@ -192,7 +192,7 @@ func (c change) null() tftypes.Value { return tftypes.NewValue(c.config.Type(), 
 func newHandOver(t *testing.T) handOver {
 	t.Helper()
 	c := cluster.New(t, cluster.Options{Servers: 1})
-	h := handOver{t: t, address: "http://" + c.Node(c.Leader("default")).HTTPAddr(), token: uuid.NewString()}
+	h := handOver{t: t, address: "http://" + c.Node(c.Leader("default")).HTTPAddr(), token: uuid.NewV4().String()}
 	connect := func(header http.Header) *api.Client {
 		client, err := api.New(api.Config{Addresses: []string{h.address}, Header: header})
 		h.must(err)
@@ -211,7 +211,7 @@ func newHandOver(t *testing.T) handOver {
 
 // in returns a copy for a test case, whose objects have names of their own.
 func (h handOver) in(t *testing.T) handOver {
-	h.t, h.space, h.secret = t, "case-"+uuid.NewString()[:8], uuid.NewString()
+	h.t, h.space, h.secret = t, "case-"+uuid.NewV4().String()[:8], uuid.NewV4().String()
 	return h
 }
 

@@ -10,7 +10,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/uuid"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // block is one resource of a layout.
@@ -54,7 +54,7 @@ var plainKeys = []string{"a/0", "a/1", "b/0", "b/1", "top"}
 func (l *layout) root() string      { return l.space + "/app/" }
 func (l *layout) secretKey() string { return l.space + "/password" }
 func (l *layout) tokenSecret() string {
-	return uuid.NewSHA1(uuid.NameSpaceOID, []byte(l.space)).String()
+	return uuids.Derive(uuids.OID, []byte(l.space)).String()
 }
 
 func (l *layout) newBlock(kind, object string) block {

@@ -9,8 +9,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
@@ -49,7 +48,7 @@ func TestRestoreAboveTheQuota(t *testing.T) {
 		c.expectResponse(c.Node(leader), "POST /v1/snapshot", archive, http.StatusMethodNotAllowed, "PUT")
 
 		for quota, status := range map[int64]int{quota: http.StatusOK, quota / 2: http.StatusInsufficientStorage} {
-			other := New(t, Options{Servers: 1, ID: uuid.NewString(), Configure: func(cfg *node.Config) { cfg.Limits.DataQuota = quota }})
+			other := New(t, Options{Servers: 1, ID: uuid.NewV4().String(), Configure: func(cfg *node.Config) { cfg.Limits.DataQuota = quota }})
 			other.awaitLevel(other.Leader("default"), kv.LatestLevel())
 			restore(other, other.Node("a"), "&other-cluster", status)
 		}
@@ -63,7 +62,7 @@ func TestACLsAtTheQuota(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Servers: 1, Configure: limitedTo(&node.Limits{DataQuota: 64 << 10})})
 		c.awaitLevel(c.Leader("default"), kv.LatestLevel())
-		n, root, cleaner := c.Node("a"), uuid.NewString(), uuid.NewString()
+		n, root, cleaner := c.Node("a"), uuid.NewV4().String(), uuid.NewV4().String()
 		c.Put("a", "ballast", strings.Repeat("v", 64<<10))
 		c.expectResponse(n, "PUT /v1/operator/settings", `{"settings": {"acl.enabled": "true"}}`, http.StatusOK, "")
 		c.expectResponse(n, "PUT /v1/acl/bootstrap", `{"BootstrapSecret": "`+root+`"}`, http.StatusOK, "")

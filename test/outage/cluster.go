@@ -17,8 +17,7 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -74,7 +73,7 @@ func (c *cluster) create(ctx context.Context, o options) error {
 	if err := c.each(func(n *machine) error { return n.start(ctx) }); err != nil {
 		return err
 	}
-	id := agentapi.Cluster{Name: "outage", ID: uuid.NewString()}
+	id := agentapi.Cluster{Name: "outage", ID: uuid.NewV4().String()}
 	if err := c.createCertificates(ctx, id); err != nil {
 		return fmt.Errorf("creating the certificates: %w", err)
 	}

@@ -18,8 +18,7 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/cgroup"
@@ -134,7 +133,7 @@ func (c *cluster) enableACLs(ctx context.Context) error {
 	for i := range c.nodes {
 		nodes = append(nodes, api.Config{Addresses: []string{c.address(i)}})
 	}
-	root := uuid.NewString()
+	root := uuid.NewV4().String()
 	if err := harness.EnableACLs(ctx, nodes, root, time.Minute); err != nil {
 		return errors.Join(err, c.alive())
 	}

@@ -10,8 +10,8 @@ import (
 	"os/exec"
 	"slices"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
@@ -46,7 +46,7 @@ func Dry(ctx context.Context, h Host, s Spec) (Plan, error) {
 	if err != nil {
 		return Plan{}, err
 	}
-	plan, err := Make(s, m, uuid.NewString)
+	plan, err := Make(s, m, func() string { return uuid.NewV4().String() })
 	if h.NoGrow {
 		plan.Steps = slices.DeleteFunc(plan.Steps, func(s Step) bool { return s.Do == Grow })
 	}

@@ -16,8 +16,7 @@ import (
 	"path/filepath"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
@@ -184,7 +183,7 @@ func trustedCAs(path, cluster string, now time.Time) (string, []*x509.Certificat
 	cas, err := pki.LoadCAs(path, cluster, now)
 	switch {
 	case errors.Is(err, fs.ErrNotExist):
-		return cmp.Or(cluster, uuid.NewString()), nil, nil
+		return cmp.Or(cluster, uuid.NewV4().String()), nil, nil
 	case errors.Is(err, pki.ErrExpired):
 		all, err := pki.ReadCerts(path)
 		if err != nil {

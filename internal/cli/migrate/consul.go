@@ -11,8 +11,7 @@ import (
 	"fmt"
 	"net/http"
 	"unicode/utf8"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
@@ -91,7 +90,7 @@ func meshNote(n int) []string {
 
 // KeyIndex implements Source. For a missing key, Consul returns the index of the last change of any key.
 func (c *consul) KeyIndex(ctx context.Context) (uint64, error) {
-	index, err := c.get(ctx, "/v1/kv/"+uuid.NewString(), nil)
+	index, err := c.get(ctx, "/v1/kv/"+uuid.NewV4().String(), nil)
 	switch {
 	case !hasStatus(err, http.StatusNotFound):
 		return 0, cmp.Or(err, errors.New("the source returned a key that cannot exist"))

@@ -10,8 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -75,7 +74,7 @@ func (c *consul) enforcement(ctx context.Context, enabled bool, self *agentSelf)
 		}
 		return hasStatus(failure, http.StatusForbidden)
 	}
-	missing := "/v1/kv/" + uuid.NewString()
+	missing := "/v1/kv/" + uuid.NewV4().String()
 	denies := refuses(missing, "") || refuses("/v1/operator/raft/configuration", "")
 	switch {
 	case err != nil:

@@ -14,8 +14,7 @@ import (
 	"strings"
 	"sync"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
@@ -175,7 +174,7 @@ func (s *FencedServer) limited() bool {
 func (s *FencedServer) refusesWrites(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, serverTimeout)
 	defer cancel()
-	_, err := s.client.do(ctx, request{method: http.MethodPut, path: "/v1/session/renew/" + uuid.NewString()}, nil)
+	_, err := s.client.do(ctx, request{method: http.MethodPut, path: "/v1/session/renew/" + uuid.NewV4().String()}, nil)
 	e, responded := errors.AsType[*api.Error](err)
 	switch {
 	case !responded:

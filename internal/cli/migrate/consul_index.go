@@ -12,8 +12,8 @@ import (
 	"net/http"
 	"strconv"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -102,7 +102,7 @@ func (c *consul) writeAbove(ctx context.Context, above, index uint64) (warning s
 	}
 	writer := c.withConnections(indexWriters)
 	defer writer.http.CloseIdleConnections()
-	missing := request{method: http.MethodDelete, path: "/v1/kv/" + uuid.NewString()}
+	missing := request{method: http.MethodDelete, path: "/v1/kv/" + uuid.NewV4().String()}
 	group, writing := errgroup.WithContext(ctx)
 	group.SetLimit(indexWriters)
 	for range gap + writeMargin {

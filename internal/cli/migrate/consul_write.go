@@ -15,10 +15,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // Begin implements Target. Consul cannot be closed to clients.
@@ -57,7 +56,7 @@ func (c *consul) Check(_ context.Context, objects []migrateproto.Object) ([]stri
 		switch {
 		case o.SecretHash != "" && cmp.Or(o.Secret, secrets[o.SecretHash]) == "":
 			reasons[i] = "Holdfast keeps only a hash of the secret, and Consul does not have it: create the token in Consul with its secret"
-		case o.Token != nil && !exists && o.Secret != "" && uuid.Validate(o.Secret) != nil:
+		case o.Token != nil && !exists && o.Secret != "" && !uuids.Valid(o.Secret):
 			reasons[i] = "Consul's API accepts only a UUID as a secret"
 		case o.Token != nil && !exists && o.Token.ExpirationTime != nil && time.Until(*o.Token.ExpirationTime) > oldMaxLifetime && c.olderThan(1, 16, 0):
 			reasons[i] = "an expiration more than 24 hours ahead requires Consul 1.16"

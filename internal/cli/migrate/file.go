@@ -9,8 +9,7 @@ import (
 	"io"
 	"maps"
 	"net/http"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -84,7 +83,7 @@ func CheckKeysProtected(ctx context.Context, cfg api.Config, partition string) e
 		return err
 	}
 	defer c.Close()
-	_, err = c.GetValue(ctx, uuid.NewString(), api.Read{Partition: partition})
+	_, err = c.GetValue(ctx, uuid.NewV4().String(), api.Read{Partition: partition})
 	switch {
 	case errors.Is(err, api.ErrPermissionDenied) && !errors.Is(err, api.ErrUnknownToken): // that says nothing about the policy
 		return nil

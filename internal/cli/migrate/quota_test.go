@@ -8,8 +8,7 @@ import (
 	"net/http"
 	"strings"
 	"testing"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -64,7 +63,7 @@ func TestAbortAboveTheQuota(t *testing.T) {
 	}
 	to.ok(write(migrateproto.Changes{Keys: []migrateproto.Key{{Name: []byte("large"), Value: make([]byte, 300<<10)}}}))
 	for i := 0; ; i++ {
-		id := uuid.NewString()
+		id := uuid.NewV4().String()
 		policy := &api.ACLPolicy{ID: id, Name: id, Rules: "#" + strings.Repeat("x", 32<<10)}
 		err := write(migrateproto.Changes{Objects: []migrateproto.Object{{Ref: migrateproto.Ref{Kind: migrateproto.KindPolicy, ID: id}, Policy: policy}}})
 		if hasStatus(err, http.StatusInsufficientStorage) {

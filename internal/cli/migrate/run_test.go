@@ -11,9 +11,9 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"uuid"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -38,8 +38,8 @@ func start(t *testing.T) *side {
 
 func startWithQuota(t *testing.T, quota int64) *side {
 	t.Helper()
-	c := cluster.New(t, cluster.Options{Servers: 1, ID: uuid.NewString(), Configure: func(cfg *node.Config) { cfg.Limits.DataQuota = quota }})
-	s := &side{t: t, address: c.Node(c.Leader("default")).HTTPAddr(), root: uuid.NewString(), node: c.Node("a")}
+	c := cluster.New(t, cluster.Options{Servers: 1, ID: uuid.NewV4().String(), Configure: func(cfg *node.Config) { cfg.Limits.DataQuota = quota }})
+	s := &side{t: t, address: c.Node(c.Leader("default")).HTTPAddr(), root: uuid.NewV4().String(), node: c.Node("a")}
 	s.Client = s.as(s.root)
 	cluster.Eventually(t, "ACLs are enabled", func() error {
 		res, err := c.Node("a").Apply(t.Context(), "default", kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingACL: new("true"), kv.SettingACLDefault: new("deny")}})

@@ -7,12 +7,12 @@ import (
 	"maps"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // defaultLockDelay is that of a session in both products.
@@ -82,7 +82,7 @@ func (w *lockWatch) delays(now time.Time, freed [][]byte) (all []migrateproto.De
 func withDelays(sessions []migrateproto.Session, delays []migrateproto.Delay, exists func(key []byte) bool) []migrateproto.Session {
 	all := slices.Clone(sessions)
 	for _, delay := range delays {
-		s := api.Session{ID: uuid.NewSHA1(uuid.Nil, delay.Key).String(), Name: "lock delay", LockDelay: delay.For, Behavior: "delete"}
+		s := api.Session{ID: uuids.Derive(uuid.Nil(), delay.Key).String(), Name: "lock delay", LockDelay: delay.For, Behavior: "delete"}
 		if exists(delay.Key) {
 			s.Behavior = "release"
 		}

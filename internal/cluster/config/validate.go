@@ -12,8 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config/steps"
@@ -255,7 +254,7 @@ func (v *validator) checkSpecs(meant spec.Cluster) {
 		machines[name] = m
 	}
 	for _, name := range meant.Servers() {
-		s, _ := meant.NodeSpec(uuid.Nil.String(), name, machines) // every node has a machine
+		s, _ := meant.NodeSpec(uuid.Nil().String(), name, machines) // every node has a machine
 		if e, refused := errors.AsType[*agentapi.Error](s.ValidateSecured()); refused {
 			v.refuse(e.Field, "Invalid value", e.Why, e.Next)
 			return

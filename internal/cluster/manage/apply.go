@@ -9,8 +9,7 @@ import (
 	"errors"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -31,7 +30,7 @@ func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, a
 	fallback, given := change, c.Update
 	switch p.Action {
 	case Create:
-		w.ID, w.First = uuid.NewString(), true
+		w.ID, w.First = uuid.NewV4().String(), true
 		fallthrough
 	case Resume:
 		w.Adopted = !w.First

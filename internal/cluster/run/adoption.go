@@ -6,8 +6,7 @@ package run
 import (
 	"context"
 	"net"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
@@ -107,5 +106,5 @@ func NewID(ctx context.Context, p platform.Platform, d spec.Cluster) (id string,
 	case ok:
 		return id, true, nil
 	}
-	return uuid.NewString(), false, nil
+	return uuid.NewV4().String(), false, nil
 }

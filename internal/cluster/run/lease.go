@@ -15,8 +15,7 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
@@ -199,7 +198,7 @@ func self() agentapi.Apply {
 		host = h
 	}
 	pid := os.Getpid()
-	return agentapi.Apply{ID: uuid.NewString(), By: fmt.Sprintf("%s on %s (pid %d)", name, host, pid), Host: pidScope(), PID: pid}
+	return agentapi.Apply{ID: uuid.NewV4().String(), By: fmt.Sprintf("%s on %s (pid %d)", name, host, pid), Host: pidScope(), PID: pid}
 }
 
 // pidScope identifies the scope in which this process's PID is valid: the boot ID and the PID namespace. A host name

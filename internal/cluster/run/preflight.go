@@ -8,8 +8,7 @@ import (
 	"errors"
 	"reflect"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -88,7 +87,7 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 			all.notice(*p)
 		}
 	} else {
-		id = uuid.NewString() // never reuse the ID of a partially destroyed cluster
+		id = uuid.NewV4().String() // never reuse the ID of a partially destroyed cluster
 		if p := checkNewBinary(want, binary); p != nil {
 			all.refuse(*p)
 		}

@@ -8,7 +8,6 @@ import (
 	"errors"
 	"reflect"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/terraform-plugin-framework-validators/helpers/validatordiag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
@@ -22,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // Named holds the attributes that policies, roles and auth methods share. Policies and roles have a fixed ID and a name
@@ -196,7 +196,7 @@ func (r *object[M, T, P]) Delete(ctx context.Context, req resource.DeleteRequest
 func (r *object[M, T, P]) ImportState(ctx context.Context, req resource.ImportStateRequest, resp *resource.ImportStateResponse) {
 	r.importObject(ctx, req, resp, r.what, func(ctx context.Context, c *api.Client, name string) error {
 		find := r.byName
-		if uuid.Validate(name) == nil {
+		if uuids.Valid(name) {
 			find = r.byID
 		}
 		is, err := find(c, ctx, name)

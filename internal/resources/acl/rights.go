@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/terraform-plugin-framework-validators/setvalidator"
 	"github.com/hashicorp/terraform-plugin-framework-validators/stringvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/attr"
@@ -17,6 +16,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // Rights holds the permissions that both tokens and roles can have.
@@ -89,7 +89,7 @@ func setOf(all []string) types.Set {
 // links converts a set of policy or role references, each an ID or a name, to API links.
 func links(set types.Set) (all []api.ACLLink) {
 	for _, s := range sortedStrings(set) {
-		if uuid.Validate(s) == nil {
+		if uuids.Valid(s) {
 			all = append(all, api.ACLLink{ID: s})
 		} else {
 			all = append(all, api.ACLLink{Name: s})

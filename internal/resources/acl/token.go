@@ -7,8 +7,8 @@ import (
 	"context"
 	"errors"
 	"strings"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/types"
@@ -94,7 +94,7 @@ func (r *Token) Create(ctx context.Context, req resource.CreateRequest, resp *re
 	}
 	named := !m.AccessorID.IsUnknown()
 	if !named {
-		m.AccessorID = types.StringValue(uuid.NewString())
+		m.AccessorID = types.StringValue(uuid.NewV4().String())
 	}
 	want, exists := m.toAPI(), false
 	var holder api.ACLToken // the existing token with this secret

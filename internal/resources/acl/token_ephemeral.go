@@ -8,8 +8,8 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/terraform-plugin-framework-validators/mapvalidator"
 	"github.com/hashicorp/terraform-plugin-framework-validators/stringvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/ephemeral"
@@ -110,7 +110,7 @@ func (e *EphemeralToken) Open(ctx context.Context, req ephemeral.OpenRequest, re
 		return
 	}
 	want := api.ACLToken{
-		AccessorID: uuid.NewString(), SecretID: uuid.NewString(), Description: m.Description.ValueString(),
+		AccessorID: uuid.NewV4().String(), SecretID: uuid.NewV4().String(), Description: m.Description.ValueString(),
 		Policies: links(m.Policies), Roles: links(m.Roles), ExpirationTTL: cmp.Or(m.ExpirationTTL.ValueString(), defaultEphemeralTTL),
 	}
 	err := e.cluster.do(ctx, &m.Where, func(ctx context.Context, c *api.Client) error {

@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/int64planmodifier"
@@ -17,6 +16,8 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/stringplanmodifier"
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // minTTL is the engine's shortest lifetime of a token.
@@ -94,7 +95,7 @@ func (v uuidValidator) ValidateString(_ context.Context, req validator.StringReq
 		return
 	}
 	text := req.ConfigValue.ValueString()
-	if len(text) == 36 && uuid.Validate(text) == nil {
+	if len(text) == 36 && uuids.Valid(text) {
 		return
 	}
 	if v.secret {

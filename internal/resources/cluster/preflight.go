@@ -7,8 +7,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
@@ -107,7 +107,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	}
 	diags.Warn(found.Notices, &resp.Diagnostics)
 	if len(found.Refused) == 0 && !slices.ContainsFunc(found.Notices, func(p problem.Error) bool { return run.IsUnreachable(p.Err) }) {
-		diags.Warn(r.cloudNotices(ctx, want, uuid.NewString(), nil), &resp.Diagnostics)
+		diags.Warn(r.cloudNotices(ctx, want, uuid.NewV4().String(), nil), &resp.Diagnostics)
 	}
 }
 

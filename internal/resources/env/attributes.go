@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/terraform-plugin-framework-validators/objectvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/datasource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/path"
@@ -18,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // LocalObject is the value of the "local" attribute.
@@ -129,7 +129,7 @@ func (idValidator) Description(context.Context) string         { return "UUID of
 func (idValidator) MarkdownDescription(context.Context) string { return "UUID of a cluster" }
 
 func (idValidator) ValidateString(_ context.Context, req validator.StringRequest, resp *validator.StringResponse) {
-	if id := req.ConfigValue.ValueString(); id != "" && uuid.Validate(id) != nil {
+	if id := req.ConfigValue.ValueString(); id != "" && !uuids.Valid(id) {
 		resp.Diagnostics.AddAttributeError(req.Path, "Invalid cluster ID", fmt.Sprintf("%s = %q: this is not a UUID.\n\nWrite holdfast_cluster.NAME.id, or omit it.", req.Path, id))
 	}
 }

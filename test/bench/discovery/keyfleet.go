@@ -12,8 +12,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
@@ -150,7 +149,7 @@ func (f *keyFleet) watch(agent keyAgent, key string, seen *simulatedNode) {
 func (f *keyFleet) change(ctx context.Context, k int) (time.Time, error) {
 	server := f.t.app(f.t.servers[0])
 	path := "/v1/kv/" + watchedKey(k)
-	err := server.write(ctx, path, valueOf(uuid.NewString()))
+	err := server.write(ctx, path, valueOf(uuid.NewV4().String()))
 	if err != nil {
 		return time.Time{}, err
 	}

@@ -10,10 +10,10 @@ import (
 	"net/http"
 	"sync/atomic"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 func sessionWorkloads(s size) []workload {
@@ -37,7 +37,7 @@ func (b *testbed) newSessions(ctx context.Context, ttl time.Duration) ([]string,
 		err := b.app(b.clients[i%len(b.clients)]).put(ctx, "/v1/session/create", object{
 			"Node": nodeName(i), "NodeChecks": []string{nodeCheck}, "TTL": ttl.String(), "LockDelay": "1ms", "Behavior": "delete",
 		}, &created)
-		if ids[i] = created.ID; err == nil && uuid.Validate(created.ID) != nil {
+		if ids[i] = created.ID; err == nil && !uuids.Valid(created.ID) {
 			err = wrongf("a new session has the ID %q", created.ID)
 		}
 		return err
@@ -105,7 +105,7 @@ func renew(atLeader bool) measurement {
 // contend counts the handovers of a lock that each holder releases immediately. The key's LockIndex must agree.
 func contend(ctx context.Context, t *trial) error {
 	return t.repeat(ctx, func() error {
-		key := "/v1/kv/app/lock/" + uuid.NewString()
+		key := "/v1/kv/app/lock/" + uuid.NewV4().String()
 		if err := t.setUp(ctx, t.servers[0], key, nil); err != nil {
 			return err
 		}
@@ -179,7 +179,7 @@ func (c *cohort) key(i int) string { return fmt.Sprintf("%s%07d", c.prefix, i) }
 func (b *testbed) newCohort(ctx context.Context, leader caller, ttl time.Duration) (c *cohort, err error) {
 	ctx, cancel := context.WithTimeout(ctx, b.timeout)
 	defer cancel()
-	c = &cohort{prefix: "app/held/" + uuid.NewString() + "/", ttl: ttl}
+	c = &cohort{prefix: "app/held/" + uuid.NewV4().String() + "/", ttl: ttl}
 	if c.ids, err = b.newSessions(ctx, ttl); err != nil {
 		return nil, err
 	}

@@ -13,8 +13,7 @@ import (
 	"path/filepath"
 	"slices"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/product"
@@ -71,7 +70,7 @@ type node struct {
 
 func newTestbed(s system, o options, logf func(string, ...any)) *testbed {
 	return &testbed{
-		options: o, system: s, logf: logf, rootToken: uuid.NewString(), appToken: uuid.NewString(),
+		options: o, system: s, logf: logf, rootToken: uuid.NewV4().String(), appToken: uuid.NewV4().String(),
 		network: product.NewNetwork(),
 		http:    &http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: o.size.Watchers + writers, DisableCompression: true}},
 	}
@@ -185,7 +184,7 @@ func (b *testbed) createWatcherTokens(ctx context.Context) error {
 	tokens := make([]string, b.size.Watchers)
 	err := each(ctx, len(tokens), 16, func(ctx context.Context, i int) error {
 		return b.await(ctx, "a token", func(ctx context.Context) error {
-			tokens[i] = uuid.NewString() // a failed attempt may have used the previous secret
+			tokens[i] = uuid.NewV4().String() // a failed attempt may have used the previous secret
 			return b.root(b.servers[0]).put(ctx, "/v1/acl/token", appToken(tokens[i]), nil)
 		})
 	})
@@ -280,7 +279,7 @@ func (b *testbed) term(ctx context.Context) (highest uint64, err error) {
 
 // replicate returns an index that includes all earlier writes, once every server has applied it.
 func (b *testbed) replicate(ctx context.Context) (index uint64, err error) {
-	path := "/v1/kv/app/replicated/" + uuid.NewString()
+	path := "/v1/kv/app/replicated/" + uuid.NewV4().String()
 	if err := b.setUp(ctx, b.servers[0], path, nil); err != nil {
 		return 0, err
 	}

@@ -6,8 +6,7 @@ package main
 import (
 	"context"
 	"errors"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/targets"
 )
@@ -38,7 +37,7 @@ func newToken(ctx context.Context, t *trial) error {
 		}
 		pause := func() error { return sleep(ctx, t.duration/5) }
 		create := func() error {
-			return errors.Join(t.root(leader).put(ctx, "/v1/acl/token", appToken(uuid.NewString()), nil), pause())
+			return errors.Join(t.root(leader).put(ctx, "/v1/acl/token", appToken(uuid.NewV4().String()), nil), pause())
 		}
 		err = errors.Join(f.add(ctx, t.size.hosts(), t.realAgents), read())
 		if err != nil {

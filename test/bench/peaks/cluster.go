@@ -14,8 +14,7 @@ import (
 	"net/http"
 	"path/filepath"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/bench/internal/product"
@@ -52,8 +51,8 @@ type node struct {
 }
 
 func newCluster(p product.Product, o options) *cluster {
-	site := product.Site{Product: p, Network: product.NewNetwork(), RootToken: uuid.NewString(), Connections: 100 * o.percent}
-	return &cluster{Site: site, timeout: o.timeout, appToken: uuid.NewString()}
+	site := product.Site{Product: p, Network: product.NewNetwork(), RootToken: uuid.NewV4().String(), Connections: 100 * o.percent}
+	return &cluster{Site: site, timeout: o.timeout, appToken: uuid.NewV4().String()}
 }
 
 func (c *cluster) server(i int) node { return c.nodes[i%product.Servers] }

@@ -19,7 +19,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
@@ -28,6 +27,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // Before its first start, a server whose configuration does not list all others contacts the addresses that it has, and
@@ -336,7 +336,7 @@ func (g *Gatherer) joinExisting(a *announcement) Founding {
 func (g *Gatherer) bootstrap(set []string, all []quorum.Founder) Founding {
 	// The ID is unique to this bootstrap, even if the certificates carry one: a server of a lost cluster may return, and
 	// must not be taken for a member.
-	f := Founding{ClusterID: uuid.NewSHA1(uuid.NameSpaceURL, []byte("holdfast:"+g.cfg.Cluster+":"+strings.Join(set, ","))).String()}
+	f := Founding{ClusterID: uuids.Derive(uuids.URL, []byte("holdfast:"+g.cfg.Cluster+":"+strings.Join(set, ","))).String()}
 	for _, key := range set {
 		for i := range all {
 			if all[i].Name+"/"+all[i].Word == key {

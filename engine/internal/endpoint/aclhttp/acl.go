@@ -16,8 +16,7 @@ import (
 	"net/http"
 	"strings"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
@@ -29,6 +28,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // Endpoints has the handlers of the package.
@@ -156,7 +156,7 @@ func (e *Endpoints) deleteByID(w http.ResponseWriter, r *http.Request, p *reques
 		authz.AuditSecretInPath(r.Context())
 		return request.BadRequest("%s: this is the SecretID of a token, which is deleted by its AccessorID", missing)
 	}
-	if prefix != acl.MethodPrefix && uuid.Validate(p.Rest) != nil {
+	if prefix != acl.MethodPrefix && !uuids.Valid(p.Rest) {
 		return request.Error(http.StatusNotFound, missing+": specify its ID, which is a UUID")
 	}
 	return request.Error(http.StatusNotFound, missing)

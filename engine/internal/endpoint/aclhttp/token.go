@@ -15,8 +15,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/google/uuid"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/login"
@@ -26,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // tokenOp returns the operation that writes a token. The token is indexed by the hash of its secret. If the cluster
@@ -226,7 +225,7 @@ func (e *Endpoints) stateForSelf(w http.ResponseWriter, r *http.Request, p *requ
 
 // isStoredToken reports whether an identity is that of a token with a secret in the cluster's data.
 func isStoredToken(id *acl.Identity) bool {
-	return id.Accessor != acl.AnonymousID && uuid.Validate(id.Accessor) == nil
+	return id.Accessor != acl.AnonymousID && uuids.Valid(id.Accessor)
 }
 
 // readToken responds with a token, and with its policies and roles if the request asks for them.

@@ -10,8 +10,6 @@ import (
 	"net/http"
 	"slices"
 
-	"github.com/google/uuid"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
@@ -23,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // A Source provides the catalog for reads. On a server it is a blocking.Reader.
@@ -103,7 +102,7 @@ func (e *Endpoints) NodeServices(w http.ResponseWriter, r *http.Request, p *requ
 // name to another, so whatever may be an ID depends on all nodes.
 func nodeQuery(nameOrID string) kv.Query {
 	q := kv.Query{Kind: kv.QueryNode, Key: nameOrID}
-	if uuid.Validate(nameOrID) != nil {
+	if !uuids.Valid(nameOrID) {
 		return q
 	}
 	return q.And(kv.QueryNodes, kv.QueryServices, kv.QueryChecks)

@@ -9,10 +9,10 @@ import (
 	"net/http"
 	"strings"
 	"sync/atomic"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // An Origin identifies the node that forwarded a request.
@@ -54,9 +54,9 @@ func WriteNumber(ctx context.Context) (kv.ID, bool) {
 func NewID(ctx context.Context) string {
 	if o := OriginOf(ctx); o != nil && o.Write != (kv.ID{}) {
 		name := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64(nil, o.Write.Origin), o.Write.Seq)
-		return uuid.NewSHA1(uuid.NameSpaceOID, name).String()
+		return uuids.Derive(uuids.OID, name).String()
 	}
-	return uuid.NewString()
+	return uuid.NewV4().String()
 }
 
 // SecretOf returns the token of a request.

@@ -8,8 +8,7 @@ import (
 	"errors"
 	"fmt"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
@@ -143,7 +142,7 @@ func (a *Resolver) createInitialToken(ctx context.Context) error {
 		kv.ACL.Set(&kv.Object{Name: acl.BootstrapName, JSON: empty}),
 	}
 	token := api.ACLToken{
-		AccessorID: uuid.NewString(), Description: "Initial Management Token", CreateTime: time.Now().UTC(),
+		AccessorID: uuid.NewV4().String(), Description: "Initial Management Token", CreateTime: time.Now().UTC(),
 		Policies: []api.ACLLink{{ID: acl.ManagementID, Name: acl.ManagementName}},
 	}
 	_, exists := state.Aliased(kv.ACL, hash)

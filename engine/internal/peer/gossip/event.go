@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/serf/serf"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/pattern"
@@ -70,7 +70,7 @@ func (p *Pool) Fire(e Event) (Event, error) {
 	if s == nil {
 		return e, ErrNotReady
 	}
-	e.ID, e.Version = uuid.NewString(), 1
+	e.ID, e.Version = uuid.NewV4().String(), 1
 	b, err := json.Marshal(e)
 	if err != nil {
 		return e, err

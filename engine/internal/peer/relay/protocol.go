@@ -7,8 +7,7 @@ import (
 	"context"
 	"net/http"
 	"net/url"
-
-	"github.com/google/uuid"
+	"uuid"
 )
 
 // Headers between a relay and a server. Applications cannot send them: the relay removes
@@ -122,7 +121,7 @@ func Secret(ctx context.Context) string {
 	if id, err := uuid.Parse(acceptedOf(ctx).request.Get(secretHeader)); err == nil {
 		return id.String()
 	}
-	return uuid.NewString()
+	return uuid.NewV4().String()
 }
 
 // SetFinal records whether the response holds for the earlier attempts too, as a result from the log does. Call it from the handler's

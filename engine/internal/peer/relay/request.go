@@ -13,8 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
@@ -106,7 +105,7 @@ func (r *Relay) prepare(in *http.Request) (*request, error) {
 			req.release, req.repeatable = done, true
 		}
 		if req.traits.Has(routeattr.CreatesToken) {
-			out.Header.Set(secretHeader, uuid.NewString())
+			out.Header.Set(secretHeader, uuid.NewV4().String())
 		}
 	}
 	return req, nil

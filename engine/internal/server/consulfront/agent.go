@@ -20,8 +20,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -182,7 +181,7 @@ func (a *Agent) admits(r *http.Request) bool {
 func (a *Agent) fenced(ctx context.Context) (bool, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
-	req, err := http.NewRequestWithContext(ctx, http.MethodPut, a.url.String()+renewPath+uuid.NewString(), http.NoBody)
+	req, err := http.NewRequestWithContext(ctx, http.MethodPut, a.url.String()+renewPath+uuid.NewV4().String(), http.NoBody)
 	if err != nil {
 		return false, err
 	}

@@ -19,8 +19,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"github.com/hashicorp/consul/sdk/freeport"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -107,7 +107,7 @@ func fixtureIn(t *testing.T, dir string, root bool, nodes ...string) *fixture {
 	}
 	disk := platform.Disk{SizeBytes: 64 << 20, FileSystem: "ext4"}
 	f := &fixture{Local: p.(*Local), said: &transcript{}, cluster: platform.Cluster{
-		Name: "orders", ID: uuid.NewString(), Ports: freePorts(t), Stores: []platform.Disk{disk}, SideDisk: disk, Binary: binary,
+		Name: "orders", ID: uuid.NewV4().String(), Ports: freePorts(t), Stores: []platform.Disk{disk}, SideDisk: disk, Binary: binary,
 	}}
 	for _, n := range nodes {
 		f.cluster.Nodes = append(f.cluster.Nodes, platform.Node{Name: n})

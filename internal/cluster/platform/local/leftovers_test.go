@@ -19,8 +19,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -621,7 +621,7 @@ func TestWithoutRecord(t *testing.T) {
 			t.Fatal(err)
 		}
 		other := f.cluster
-		other.ID = uuid.NewString()
+		other.ID = uuid.NewV4().String()
 		_, err := f.Ensure(t.Context(), other, nil)
 		failure(t, err, errUnrecorded, "still have data: a", "new directory")
 		failure(t, f.Destroy(t.Context(), "other", nil), errOther)
@@ -681,7 +681,7 @@ func TestDirectoryRemoved(t *testing.T) {
 		if _, id, ok, err := f.Adopt(t.Context()); id != f.cluster.ID || ok || err != nil {
 			t.Errorf("%q, %t, %v, want one that is half destroyed", id, ok, err)
 		}
-		f.cluster.ID = uuid.NewString()
+		f.cluster.ID = uuid.NewV4().String()
 		f.wipe(t, f.start(t, f.ensure(t), "a"))
 		f.destroy(t)
 	})

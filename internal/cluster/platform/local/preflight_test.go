@@ -14,8 +14,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+	"uuid"
 
-	"github.com/google/uuid"
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -125,7 +125,7 @@ func TestOtherCluster(t *testing.T) {
 	f := newFixture(t, false, "a")
 	st := f.start(t, f.ensure(t), "a")
 	other := f.cluster
-	other.ID = uuid.NewString()
+	other.ID = uuid.NewV4().String()
 	failure(t, f.Preflight(t.Context(), other), errOther, f.cluster.ID, other.ID)
 	_, err := f.Ensure(t.Context(), other, nil)
 	failure(t, err, errOther, f.cluster.ID, other.ID)

@@ -16,9 +16,9 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"uuid"
 
 	"github.com/google/go-cmp/cmp"
-	"github.com/google/uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -186,7 +186,7 @@ func (f *fixture) afterKilledDestroy(t *testing.T, step int, another bool) {
 		failure(t, err, errChanged, "partially destroyed")
 	}
 	if another {
-		f.cluster.ID = uuid.NewString()
+		f.cluster.ID = uuid.NewV4().String()
 		if err := f.Preflight(t.Context(), f.cluster); err != nil {
 			t.Errorf("killed at %d, the next one: %v", step, err)
 		}

@@ -11,8 +11,7 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-
-	"github.com/google/uuid"
+	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 )
@@ -64,7 +63,7 @@ func (s *Site) Configure(ctx context.Context, n Node, config Config) error {
 		return err
 	}
 	top := config.Top
-	top["node_name"], top["node_id"], top["server"], top["datacenter"] = n.Name, uuid.NewString(), n.Server, "dc1"
+	top["node_name"], top["node_id"], top["server"], top["datacenter"] = n.Name, uuid.NewV4().String(), n.Server, "dc1"
 	top["bind_addr"], top["client_addr"], top["ports"], top["data_dir"] = n.IP, n.IP, config.Ports, n.DataDir()
 	top["retry_join"], top["retry_interval"] = []string{s.IP(1), s.IP(2), s.IP(3)}, "1s"
 	top["acl"] = Object{"enabled": true, "default_policy": "deny", "tokens": config.Tokens}

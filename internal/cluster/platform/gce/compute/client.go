@@ -20,10 +20,10 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+	"uuid"
 
 	computeapi "cloud.google.com/go/compute/apiv1"
 	"cloud.google.com/go/compute/apiv1/computepb"
-	"github.com/google/uuid"
 	"github.com/googleapis/gax-go/v2"
 	"google.golang.org/api/cloudresourcemanager/v1"
 	tags "google.golang.org/api/cloudresourcemanager/v3"
@@ -203,7 +203,7 @@ func (c *Client) repeat(ctx context.Context, call, name string, each time.Durati
 // operate starts an operation and waits for it to finish. All attempts use the same request ID, so a retry after a lost
 // response does not start a second operation.
 func (c *Client) operate(ctx context.Context, call, name string, begin func(ctx context.Context, id *string) (*computeapi.Operation, error)) error {
-	id := uuid.NewString()
+	id := uuid.NewV4().String()
 	var op *computepb.Operation
 	err := c.do(ctx, call, name, func(ctx context.Context) error {
 		begun, err := begin(ctx, &id)
