@@ -141,8 +141,7 @@ func TestErrorsAreTyped(t *testing.T) {
 	c := client(t, addr)
 	check := func(err error, status int, text string) {
 		t.Helper()
-		var e *api.Error
-		if !errors.As(err, &e) || e.Status != status || !strings.Contains(e.Body, text) || e.Node != addr {
+		if e, ok := errors.AsType[*api.Error](err); !ok || e.Status != status || !strings.Contains(e.Body, text) || e.Node != addr {
 			t.Errorf("%v: want %d %q", err, status, text)
 		}
 	}

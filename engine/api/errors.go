@@ -112,9 +112,9 @@ func newError(req *http.Request, resp *http.Response) *Error {
 
 // notConnected reports whether a request failed before a connection was established.
 func notConnected(err error) bool {
-	var op *net.OpError
-	var dial *dialError
-	return errors.As(err, &dial) || errors.As(err, &op) && op.Op == "dial"
+	_, dial := errors.AsType[*dialError](err)
+	op, ok := errors.AsType[*net.OpError](err)
+	return dial || ok && op.Op == "dial"
 }
 
 // dialError wraps an error that occurred while connecting.

@@ -150,8 +150,7 @@ func ExampleClient_Txn() {
 		{Verb: api.VerbSet, Key: "from", Value: []byte("90")},
 		{Verb: api.VerbCAS, Key: "to", Value: []byte("110"), Index: 7},
 	}, "")
-	var refused *api.TxnError
-	if errors.As(err, &refused) {
+	if refused, ok := errors.AsType[*api.TxnError](err); ok {
 		fmt.Println(refused.Errors[0].What)
 	}
 	// Output: failed to set key "to", index is stale

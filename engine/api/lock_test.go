@@ -112,8 +112,7 @@ func TestLockWaits(t *testing.T) {
 			}
 			second = l
 		}()
-		time.Sleep(time.Hour)
-		synctest.Wait()
+		synctest.Sleep(time.Hour)
 		if second != nil || lost(first) {
 			t.Fatalf("want only the first client to hold the lock: %v", first.Err())
 		}

@@ -40,8 +40,7 @@ func TestLockLimit(t *testing.T) {
 			}
 			third = l
 		}()
-		time.Sleep(time.Hour)
-		synctest.Wait()
+		synctest.Sleep(time.Hour)
 		if third != nil || lost(first) || lost(second) {
 			t.Fatalf("three clients hold two slots, or a slot was lost: %v, %v", first.Err(), second.Err())
 		}

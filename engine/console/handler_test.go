@@ -116,8 +116,7 @@ func TestData(t *testing.T) {
 		if a := read(""); len(a.Times) != 0 || a.Times == nil || a.Columns["p99"] == nil {
 			t.Errorf("before the first sample: times %v, columns %v", a.Times, a.Columns)
 		}
-		time.Sleep(5 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(5 * time.Second)
 		a := read("")
 		if len(a.Times) != 5 || a.Times[4] != a.At || a.StepMS != 1000 || a.SpanMS != 600000 {
 			t.Errorf("after 5 s at %d: %v, each %d of %d ms", a.At, a.Times, a.StepMS, a.SpanMS)
@@ -159,8 +158,7 @@ func TestOtherStores(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := find(t, "healthy-follower")
 		c := Start(Config{Source: f})
-		time.Sleep(2 * time.Second)
-		synctest.Wait()
+		synctest.Sleep(2 * time.Second)
 		if n := len(columns(c, false)["applied"]); n != 2 {
 			t.Errorf("%d rows after 2 s", n)
 		}

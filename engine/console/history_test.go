@@ -83,8 +83,7 @@ func TestSampler(t *testing.T) {
 			if second == 3 {
 				writes.Add(50 * time.Millisecond)
 			}
-			time.Sleep(time.Second / 2)
-			synctest.Wait()
+			synctest.Sleep(time.Second / 2)
 		}
 		fine := columns(c, false)
 		for key, want := range map[string]float64{"applied": 300, "writes": 30, "max": 2, "secondary0": 341, "switches0": 7, "over0": 1} {
@@ -104,8 +103,7 @@ func TestSampler(t *testing.T) {
 		if step, times, _ := c.rows(true, math.MinInt64); step != 10*time.Second || times[1]-times[0] != 10000 {
 			t.Errorf("rows each %v at %v", step, times)
 		}
-		time.Sleep(7 * time.Hour)
-		synctest.Wait()
+		synctest.Sleep(7 * time.Hour)
 		if n, m := len(columns(c, false)["p50"]), len(columns(c, true)["p50"]); n != fineRows || m != coarseRows {
 			t.Errorf("%d and %d rows are kept, want %d and %d", n, m, fineRows, coarseRows)
 		}

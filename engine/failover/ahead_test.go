@@ -91,8 +91,7 @@ func TestAheadKeepsItsPlace(t *testing.T) {
 				m.ahead(2, "b")
 				promised := make(chan error, 1)
 				go func() { promised <- promise(m.log) }()
-				time.Sleep(time.Second)
-				synctest.Wait()
+				synctest.Sleep(time.Second)
 				if len(promised) > 0 || m.log.Durable(2) {
 					t.Fatal("acknowledged before the preceding entry was durable")
 				}
@@ -120,8 +119,7 @@ func TestAheadIsLost(t *testing.T) {
 		m.ahead(2, "b")
 		over, heard := make(chan struct{}), make(chan error, 2)
 		go func() { heard <- m.log.AwaitDurable(2, over) }()
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		if len(heard) > 0 {
 			t.Fatalf("AwaitDurable returned while both disks hang: %v", <-heard)
 		}

@@ -42,8 +42,7 @@ func TestClocksTickOnlyDuringWork(t *testing.T) {
 		m.stall.Hang(onSide, vfstest.Before)
 		done := make(chan error, 1) // one, by the append
 		go func() { done <- m.try(2, 1, "b") }()
-		time.Sleep(DefaultThreshold)
-		synctest.Wait() // a tick that is due now would undo skipTicks
+		synctest.Sleep(DefaultThreshold) // a tick that is due now would undo skipTicks
 		expect("during a stall", true)
 
 		const pause = 2 * DefaultMaxSync

@@ -96,8 +96,7 @@ func runHistory(t *testing.T, seed uint64) {
 			inFlight = newInFlight()
 		}
 		if rnd.IntN(3) > 0 {
-			time.Sleep(time.Duration(rnd.IntN(40)) * time.Millisecond)
-			synctest.Wait()
+			synctest.Sleep(time.Duration(rnd.IntN(40)) * time.Millisecond)
 		}
 		if rnd.IntN(20) == 0 {
 			time.Sleep(5 * time.Second)

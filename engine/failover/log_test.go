@@ -455,8 +455,7 @@ func TestFailedCompactionIsNoHang(t *testing.T) {
 		if err := r.log.DeleteRange(1, 5); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(2 * compactRetry)
-		synctest.Wait()
+		synctest.Sleep(2 * compactRetry)
 		if err := fatal.Load(); err != nil {
 			t.Error(err)
 		}

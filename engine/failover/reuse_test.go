@@ -30,8 +30,7 @@ func TestFileWithAWriteOutstanding(t *testing.T) {
 			t.Errorf("a write of 20 KiB is outstanding, and %d bytes are used", s.Budget.Used)
 		}
 		side.Release()
-		time.Sleep(time.Second)
-		synctest.Wait()
+		synctest.Sleep(time.Second)
 		if s := m.log.Status(); s.Budget.Used != 0 {
 			t.Errorf("it has landed, and %d bytes are used", s.Budget.Used)
 		}

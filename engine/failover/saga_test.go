@@ -192,15 +192,13 @@ func ask[T any](s *saga, th *thread[T], what string, next T, call func(*Log) err
 // continues.
 func (s *saga) restart() {
 	s.t.Helper()
-	time.Sleep(time.Duration(s.rnd.IntN(30)) * time.Millisecond)
-	synctest.Wait()
+	synctest.Sleep(time.Duration(s.rnd.IntN(30)) * time.Millisecond)
 	clean := s.rnd.IntN(4) == 0
 	if clean {
 		s.m.stall.Release()
 		s.m.faults.Clear()
 		for s.waits() {
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 		}
 		s.m.stop()
 	}

@@ -82,7 +82,7 @@ func (l *Log) scrubMetadata(pace func(int) error) error {
 // ownFile classifies a decoding error in a file that this process has read or written before. Even an unknown version is
 // damage there.
 func ownFile(path string, err error) error {
-	if corrupt := (*vfs.CorruptError)(nil); errors.As(err, &corrupt) {
+	if _, ok := errors.AsType[*vfs.CorruptError](err); ok {
 		return err
 	}
 	return inFile(path, damage{err})

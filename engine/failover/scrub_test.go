@@ -38,7 +38,7 @@ func flipBit(t *testing.T, fsys vfs.FS, path string, at int64) {
 
 func wantCorrupt(t *testing.T, err error, path string) {
 	t.Helper()
-	if corrupt := (*vfs.CorruptError)(nil); !errors.As(err, &corrupt) || corrupt.Path != path {
+	if corrupt, ok := errors.AsType[*vfs.CorruptError](err); !ok || corrupt.Path != path {
 		t.Errorf("got %v, want %s to be corrupt", err, path)
 	}
 }

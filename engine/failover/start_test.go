@@ -162,8 +162,7 @@ func TestStart(t *testing.T) {
 				}
 				if err != nil {
 					m.stall.Release()
-					time.Sleep(time.Minute) // let the goroutines that Open abandoned exit
-					synctest.Wait()
+					synctest.Sleep(time.Minute) // let the goroutines that Open abandoned exit
 					if err := m.side.Close(t.Context()); err != nil {
 						t.Error(err)
 					}

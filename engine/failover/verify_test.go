@@ -69,8 +69,7 @@ func TestVerifiedThroughAFailover(t *testing.T) {
 					r.primary.logs[5] = entry(5, 2, "E")
 					r.primary.mu.Unlock()
 				}
-				time.Sleep(time.Minute)
-				synctest.Wait()
+				synctest.Sleep(time.Minute)
 				s, want := v.Status(), verify.OK
 				if damaged {
 					want = verify.Storage

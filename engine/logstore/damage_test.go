@@ -228,8 +228,7 @@ func (im image) damages(seed uint64, n int) (all []damage) {
 // corrupt reports whether err is set, and fails unless it names the damaged file.
 func (d damage) corrupt(t *testing.T, dir string, err error) bool {
 	t.Helper()
-	var c *vfs.CorruptError
-	if err != nil && (!errors.As(err, &c) || c.Path != filepath.Join(dir, d.file) || errors.Is(err, raft.ErrLogNotFound)) {
+	if c, ok := errors.AsType[*vfs.CorruptError](err); err != nil && (!ok || c.Path != filepath.Join(dir, d.file) || errors.Is(err, raft.ErrLogNotFound)) {
 		t.Fatalf("%v: %v; want corruption of that file", d, err)
 	}
 	return err != nil

@@ -261,8 +261,7 @@ func (g *group) settle() {
 			g.t.Fatalf("%s is at %d, the leader %s at %d", s.name, i, g.leader.name, last)
 		}
 	}
-	time.Sleep(time.Minute)
-	synctest.Wait()
+	synctest.Sleep(time.Minute)
 }
 
 // TestHistories runs five servers, on monotonic and other stores, through random elections, conflicts, compactions,

@@ -70,8 +70,7 @@ func observe(l *Log) observation {
 
 func expect(t *testing.T, what string, l *Log, want observation) {
 	t.Helper()
-	time.Sleep(time.Minute) // virtual time; lets the reader finish
-	synctest.Wait()
+	synctest.Sleep(time.Minute) // virtual time; lets the reader finish
 	if want.Skipped == nil {
 		want.Skipped = map[Reason]uint64{}
 	}

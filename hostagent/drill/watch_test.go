@@ -133,8 +133,7 @@ func TestWatchAsks(t *testing.T) {
 				return api.NodeStores{}, ctx.Err()
 			},
 		})
-		time.Sleep(10*time.Second + watchEvery/2)
-		synctest.Wait()
+		synctest.Sleep(10*time.Second + watchEvery/2)
 		if _, n := w.nodes(); n[0].Hedges < 90 || n[1].Log != "" || w.allOnPrimary() {
 			t.Errorf("after ten seconds: %+v", n)
 		}

@@ -69,11 +69,11 @@ func readStat(pid int) (stat, error) {
 // parseStat parses /proc/PID/stat (see proc(5)). The command may contain spaces and parentheses, so fields are counted
 // from the last closing parenthesis.
 func parseStat(b []byte) (stat, error) {
-	i := bytes.LastIndexByte(b, ')')
-	if i < 0 {
+	_, rest, ok := bytes.CutLast(b, []byte(")"))
+	if !ok {
 		return stat{}, fmt.Errorf("not a line of /proc/PID/stat: %q", b)
 	}
-	fields := strings.Fields(string(b[i+1:])) // starts at field 3, the state
+	fields := strings.Fields(string(rest)) // starts at field 3, the state
 	if len(fields) < 20 || len(fields[0]) != 1 {
 		return stat{}, fmt.Errorf("not a line of /proc/PID/stat: %q", b)
 	}

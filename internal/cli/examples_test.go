@@ -98,8 +98,8 @@ func parseError(t *testing.T, words []string) string {
 func TestEveryCommandHasAParent(t *testing.T) {
 	all := commands()
 	for name := range all {
-		if i := strings.LastIndexByte(name, ' '); i > 0 && all[name[:i]].Synopsis == "" {
-			t.Errorf("%q has no entry for %q", name, name[:i])
+		if parent, _, ok := strings.CutLast(name, " "); ok && all[parent].Synopsis == "" {
+			t.Errorf("%q has no entry for %q", name, parent)
 		}
 	}
 }

@@ -113,7 +113,7 @@ func (c *Cluster) corrupt(name string, file corruptible, how harm) string {
 		c.tb.Fatal(err)
 	}
 	for rest := data; bytes.Contains(rest, []byte(file.marker)); {
-		rest = rest[:bytes.LastIndex(rest, []byte(file.marker))]
+		rest, _, _ = bytes.CutLast(rest, []byte(file.marker))
 		err = errors.Join(err, how(f, int64(len(rest)+len(file.marker)-1), int64(len(data))))
 	}
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {

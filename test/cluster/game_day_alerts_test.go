@@ -82,9 +82,9 @@ func (r recording) scrape(i int, target, text string) {
 		if !strings.HasPrefix(line, "health_") {
 			continue
 		}
-		end := strings.LastIndex(line, " ")
-		name, labels, _ := strings.Cut(strings.TrimSuffix(line[:end], "}"), "{")
-		r.set(fmt.Sprintf("%s{%s,%s}", name, target, labels), i, strings.TrimSpace(line[end:]))
+		series, value, _ := strings.CutLast(line, " ")
+		name, labels, _ := strings.Cut(strings.TrimSuffix(series, "}"), "{")
+		r.set(fmt.Sprintf("%s{%s,%s}", name, target, labels), i, strings.TrimSpace(value))
 	}
 }
 

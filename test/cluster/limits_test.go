@@ -179,8 +179,7 @@ func TestWritesAreFair(t *testing.T) {
 					t.Errorf("%s: %d %s", key, status, text)
 				}
 			})
-			time.Sleep(5 * time.Millisecond) // virtual: the write is queued before the next
-			synctest.Wait()
+			synctest.Sleep(5 * time.Millisecond) // virtual: the write is queued before the next
 		}
 		for range 16 {
 			put(server, "flood", value)

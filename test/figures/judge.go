@@ -26,7 +26,8 @@ func rejection(r run, needsSpareCPU bool) string {
 		return fmt.Sprintf("the CPUs were %.0f %% busy, so the result would have described them instead of the network or the disks", 100*r.Busy)
 	}
 	for _, k := range slices.Sorted(maps.Keys(r.Values)) {
-		figure, value := k[:strings.LastIndex(k, "/")], r.Values[k]
+		figure, _, _ := strings.CutLast(k, "/")
+		value := r.Values[k]
 		if limit, ok := r.Values[key(figure, floor)]; ok && value < limit {
 			return fmt.Sprintf("%s is %v, which is below the physical limit of %v", k, value, limit)
 		}

@@ -55,7 +55,7 @@ func (p program) run(t *testing.T, args ...string) (code int, out string) {
 	cmd.Dir, cmd.Stderr = p.dir, &stderr
 	cmd.Env = append([]string{"HOME=" + p.dir, "HOLDFAST_HTTP_ADDR=" + p.addr}, p.env...)
 	b, err := cmd.Output()
-	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
+	if _, ok := errors.AsType[*exec.ExitError](err); err != nil && !ok {
 		t.Fatal(err)
 	}
 	return cmd.ProcessState.ExitCode(), string(b) + stderr.String()

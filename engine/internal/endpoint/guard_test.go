@@ -298,8 +298,7 @@ func TestRevocationEndsRequests(t *testing.T) {
 					}
 				}()
 				expectDone := func(want bool) {
-					time.Sleep(revocation.Interval)
-					synctest.Wait()
+					synctest.Sleep(revocation.Interval)
 					select {
 					case <-done:
 						if !want {

@@ -12,7 +12,6 @@ import (
 	"path/filepath"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -147,8 +146,7 @@ func TestMarkSurvivesAKill(t *testing.T) {
 		mem := vfstest.NewMem(memDir)
 		s := memOpen(t, mem)
 		check(t, s.StoreLogs(logs(1, 3)))
-		time.Sleep(markDelay)
-		synctest.Wait()
+		synctest.Sleep(markDelay)
 		killed := mem.KillClone()
 		f, err := killed.OpenReadWrite(memDir + "/00000000000000000001-0000000000000000.wal")
 		check(t, err)

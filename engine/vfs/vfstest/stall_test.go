@@ -55,8 +55,7 @@ func TestHang(t *testing.T) {
 				t.Errorf("a read returned %q", got)
 			}
 
-			time.Sleep(30 * time.Second)
-			synctest.Wait()
+			synctest.Sleep(30 * time.Second)
 			if n := len(h.Blocked()); n != 2 {
 				t.Errorf("%d calls are held", n)
 			}

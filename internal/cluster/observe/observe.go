@@ -244,11 +244,10 @@ func exitReason(lastExit string) string {
 	if lastExit == "" {
 		return "it reported no error; see the engine's log on the node"
 	}
-	const own = "\nError: "
-	i := strings.LastIndex(lastExit, own)
-	if i < 0 {
+	_, own, ok := strings.CutLast(lastExit, "\nError: ")
+	if !ok {
 		return lastExit
 	}
-	reason, _, _ := strings.Cut(lastExit[i+len(own):], "\nSee the log above.") // the user does not see that log
+	reason, _, _ := strings.Cut(own, "\nSee the log above.") // the user does not see that log
 	return strings.TrimSpace(reason)
 }

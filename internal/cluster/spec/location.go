@@ -156,19 +156,18 @@ func parseProject(text string) (Location, error) {
 func parseMachine(text string) (Machine, error) {
 	where, keys, pinned := strings.Cut(text, "#")
 	var instance string
-	if i := strings.LastIndexByte(where, '+'); i > strings.LastIndexByte(where, '@') { // a user's name may contain a plus sign
-		where, instance = where[:i], where[i+1:]
+	if before, after, ok := strings.CutLast(where, "+"); ok && !strings.Contains(after, "@") { // a user's name may contain a plus sign
+		where, instance = before, after
 		if err := CheckInstanceID(instance); err != nil {
 			return Machine{}, fmt.Errorf("%q is %w", instance, err)
 		}
 	}
 	where, cluster, apart := strings.Cut(where, "/")
-	at := strings.LastIndexByte(where, '@')
-	if at < 0 {
+	user, host, ok := strings.CutLast(where, "@")
+	if !ok {
 		return Machine{}, errors.New("it specifies no user")
 	}
-	m := Machine{User: where[:at], Port: sshPort, InstanceID: instance}
-	host := where[at+1:]
+	m := Machine{User: user, Port: sshPort, InstanceID: instance}
 	switch {
 	case strings.HasPrefix(host, "[") && strings.HasSuffix(host, "]"):
 		m.Address = host[1 : len(host)-1]

@@ -189,11 +189,11 @@ func unmatchedPreference(d Cluster) *problem.Error {
 
 // LocalityOfZone returns the locality of a Compute Engine zone, or "" if it is not the name of one.
 func LocalityOfZone(zone string) string {
-	i := strings.LastIndexByte(zone, '-')
-	if i < 0 {
+	region, _, ok := strings.CutLast(zone, "-")
+	if !ok {
 		return ""
 	}
-	return "region=" + zone[:i] + ",zone=" + zone
+	return "region=" + region + ",zone=" + zone
 }
 
 // HasOwnCA reports whether the nodes issue their certificates themselves.

@@ -36,11 +36,11 @@ func URLs(text string) string {
 		if strings.HasPrefix(strings.ToLower(scheme), "http") {
 			ends = "?#/"
 		}
-		if at := strings.LastIndexByte(rest, '@'); at >= 0 {
-			if strings.ContainsAny(rest[:at], ends) { // either side may be a secret
+		if user, host, ok := strings.CutLast(rest, "@"); ok {
+			if strings.ContainsAny(user, ends) { // either side may be a secret
 				return scheme + "://" + Placeholder
 			}
-			rest = Placeholder + rest[at:]
+			rest = Placeholder + "@" + host
 		}
 		if end := strings.IndexAny(rest, ends); end >= 0 && end < len(rest)-1 {
 			rest = rest[:end+1] + Placeholder

@@ -133,8 +133,6 @@ func validate(c Config) error {
 
 // regionOf returns the region of a zone, such as us-east4 for us-east4-a.
 func regionOf(zone string) string {
-	if i := strings.LastIndexByte(zone, '-'); i >= 0 {
-		return zone[:i]
-	}
-	return zone
+	region, _, _ := strings.CutLast(zone, "-")
+	return region
 }

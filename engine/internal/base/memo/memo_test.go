@@ -119,8 +119,7 @@ func TestValuesExpire(t *testing.T) {
 		}
 		expect := func(after time.Duration, entries int) {
 			t.Helper()
-			time.Sleep(after)
-			synctest.Wait()
+			synctest.Sleep(after)
 			c.mu.Lock()
 			defer c.mu.Unlock()
 			if len(c.mu.entries) != entries || c.mu.sweeping != (entries > 0) {

@@ -34,8 +34,7 @@ func TestPersistSleepsUntilLogGrows(t *testing.T) {
 			t.Helper()
 			time.Sleep(time.Minute) // the commit is late
 			r.applied.Store(index)
-			time.Sleep(writeInterval)
-			synctest.Wait()
+			synctest.Sleep(writeInterval)
 			saved, err := file.read()
 			if err != nil || saved.log.end() != index {
 				t.Errorf("the file ends at %d, want %d: %v", saved.log.end(), index, err)

@@ -60,7 +60,8 @@ func StoredSnapshots(dir string) ([]StoredSnapshot, error) {
 }
 
 func (n snapshotName) taken() time.Time {
-	milliseconds, _ := strconv.ParseInt(n.id[strings.LastIndexByte(n.id, '-')+1:], 10, 64) // parseSnapshotName has checked it
+	_, stamp, _ := strings.CutLast(n.id, "-")
+	milliseconds, _ := strconv.ParseInt(stamp, 10, 64) // parseSnapshotName has checked it
 	return time.UnixMilli(milliseconds)
 }
 

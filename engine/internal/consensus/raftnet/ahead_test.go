@@ -104,8 +104,7 @@ func TestAcksAreHeld(t *testing.T) {
 					go func() { heard <- l.awaitRelease(id, term, index) }()
 					synctest.Wait()
 				}
-				time.Sleep(time.Second)
-				synctest.Wait()
+				synctest.Sleep(time.Second)
 				if len(heard) != tc.heard {
 					t.Errorf("raft received %d of %d acknowledgements, want %d", len(heard), len(tc.answers), tc.heard)
 				}
@@ -222,8 +221,7 @@ func newRafts(t *testing.T, n int) *rafts {
 // leader waits until all servers follow the same leader, and returns it.
 func (c *rafts) leader() raft.ServerID {
 	for range 1000 {
-		time.Sleep(100 * time.Millisecond)
-		synctest.Wait()
+		synctest.Sleep(100 * time.Millisecond)
 		followed := map[raft.ServerID]int{}
 		for _, r := range c.rafts {
 			_, id := r.LeaderWithID()

@@ -108,8 +108,7 @@ func TestStalledNodeAsksForNoVotes(t *testing.T) {
 		} {
 			asked := make(chan error, 1)
 			go func() { asked <- ask() }()
-			time.Sleep(testLease) // votes are delayed after a start
-			synctest.Wait()
+			synctest.Sleep(testLease) // votes are delayed after a start
 			select {
 			case err := <-asked:
 				if !errors.Is(err, errStalledNode) {

@@ -30,13 +30,11 @@ func TestMassExpiryYieldsToWrites(t *testing.T) {
 		l.replay(cmds...)
 		l.startHooks()
 		l.elect()
-		time.Sleep(2*ttl - time.Second)
-		synctest.Wait()
+		synctest.Sleep(2*ttl - time.Second)
 		index, entries := l.machine.Index(), l.raft.LastIndex()
 
 		l.gate <- struct{}{}
-		time.Sleep(3 * time.Second) // the first batch is committed, and waits to be applied
-		synctest.Wait()
+		synctest.Sleep(3 * time.Second) // the first batch is committed, and waits to be applied
 		written := make(chan kv.Result, 1)
 		go func() {
 			res, err := l.Replica.Apply(t.Context(), kv.Command{Op: kv.OpPut, Key: "unrelated"})

@@ -26,8 +26,7 @@ func (l *testLeader) replay(cmds ...kv.Command) {
 func (l *testLeader) wantDelay(t *testing.T, delay time.Duration) {
 	t.Helper()
 	for _, step := range []time.Duration{delay - 1, 1} {
-		time.Sleep(step)
-		synctest.Wait()
+		synctest.Sleep(step)
 		res, err := l.Replica.Apply(t.Context(), kv.Command{Op: kv.OpLock, Key: "k", Session: "b"})
 		if expired := step == 1; err != nil || res.OK != expired {
 			t.Fatalf("expired %t: %+v, %v", expired, res, err)

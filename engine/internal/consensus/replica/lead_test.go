@@ -235,8 +235,7 @@ func TestConsistentReadIgnoresEarlierHeartbeats(t *testing.T) {
 	bubble(t, func(t *testing.T, l *testLeader) {
 		l.elect()
 		l.holdBack(isAppend)
-		time.Sleep(ledLease / 2) // a heartbeat is in flight
-		synctest.Wait()
+		synctest.Sleep(ledLease / 2) // a heartbeat is in flight
 		before := len(l.held)
 		read := l.read(contract.Consistent)
 		if answered(read) {
@@ -346,8 +345,7 @@ func TestForcedTransferIsFinal(t *testing.T) {
 		l.holdBack(func(c any) bool { return isAppend(c) || isTimeoutNow(c) }) // raft cannot learn of the end
 		time.Sleep(ledLease / 2)
 		l.Spawn(func() { l.forceTransfer(l.raft.CurrentTerm(), raft.Server{ID: "b", Address: "b"}) })
-		time.Sleep(transferTimeout)
-		synctest.Wait()
+		synctest.Sleep(transferTimeout)
 		l.refreshLeader()
 		if info := l.LeaderInfo(); l.leads() || info.Self || info.Addr != "" || l.raft.State() != raft.Leader {
 			t.Errorf("the partition leads: %v; the leader is %q; raft is the %v", l.leads(), info.Addr, l.raft.State())

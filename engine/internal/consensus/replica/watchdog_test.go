@@ -27,8 +27,7 @@ func TestWatchdogPollsOnlyOnLeader(t *testing.T) {
 			t.Helper()
 			synctest.Wait()
 			inspections.Store(0)
-			time.Sleep(time.Second)
-			synctest.Wait()
+			synctest.Sleep(time.Second)
 			if got := inspections.Load(); got != want {
 				t.Errorf("%s: %d inspections in a second, want %d", when, got, want)
 			}

@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
-	"time"
 )
 
 func TestWatch(t *testing.T) {
@@ -33,8 +32,7 @@ func TestWatch(t *testing.T) {
 		}
 		expect := func(wantChecks, wantRevoked int32) {
 			t.Helper()
-			time.Sleep(Interval)
-			synctest.Wait()
+			synctest.Sleep(Interval)
 			if c, r := checks.Swap(0), revoked.Swap(0); c != wantChecks || r != wantRevoked {
 				t.Errorf("%d checks and %d revocations, want %d and %d", c, r, wantChecks, wantRevoked)
 			}

@@ -78,8 +78,7 @@ func TestAllExpiredTokensAreDeleted(t *testing.T) {
 			until time.Duration
 			want  int
 		}{{time.Minute, 2002}, {time.Minute + 2*expireInterval, 2}, {time.Hour + expireInterval, 1}} {
-			time.Sleep(step.until - time.Since(start))
-			synctest.Wait()
+			synctest.Sleep(step.until - time.Since(start))
 			if got := len(m.Catalog().Objects(kv.ACL, acl.TokenPrefix)); got != step.want {
 				t.Errorf("after %v: %d tokens, want %d", step.until, got, step.want)
 			}
@@ -101,8 +100,7 @@ func reporting(t *testing.T, tokens ...api.ACLToken) func(wait time.Duration) ap
 	a := New(startingReplica{state: m, status: feature.Status{CaughtUp: true}}, Options{Logger: hclog.NewNullLogger()})
 	go a.expire(t.Context(), &flakyLeader{state: m})
 	return func(wait time.Duration) api.Problem {
-		time.Sleep(wait)
-		synctest.Wait()
+		synctest.Sleep(wait)
 		return *cmp.Or(a.TokensProblem(time.Now()), &api.Problem{})
 	}
 }

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
-	"time"
 
 	"github.com/hashicorp/go-hclog"
 
@@ -44,8 +43,7 @@ func TestOnlyTheExplicitSettingErasesSecrets(t *testing.T) {
 		go a.eraseSecrets(t.Context(), leader)
 		expect := func(when string, stored, reported bool) {
 			t.Helper()
-			time.Sleep(3 * eraseInterval)
-			synctest.Wait()
+			synctest.Sleep(3 * eraseInterval)
 			token, _ := m.Catalog().Aliased(kv.ACL, "hash")
 			query, _ := m.Catalog().Aliased(kv.Queries, "db")
 			for _, text := range []string{string(token.JSON), string(query.JSON)} {

@@ -49,8 +49,7 @@ func TestTimers(t *testing.T) {
 			{time.Minute - 1, false, 1}, {time.Minute, false, 0},
 		} {
 			follows.Store(step.follows)
-			time.Sleep(step.until - time.Since(start))
-			synctest.Wait()
+			synctest.Sleep(step.until - time.Since(start))
 			if got := len(m.LockDelays()); got != step.want {
 				t.Errorf("after %v: %d delays, want %d", step.until, got, step.want)
 			}

@@ -96,8 +96,7 @@ func TestTurnsAreUsedAndBounded(t *testing.T) {
 				}()
 			}
 			for range 1000 {
-				time.Sleep(slice)
-				synctest.Wait()
+				synctest.Sleep(slice)
 				if busy.Load() != min(unfinished.Load(), int64(width)) || started.Load() > int64(startedPerCPU*width) {
 					t.Errorf("seed %d: of %d computations, %d run and %d have started, on %d CPUs", seed, unfinished.Load(), busy.Load(), started.Load(), width)
 					break

@@ -242,8 +242,7 @@ func TestRestingGateIsCrowded(t *testing.T) {
 		p.flood(t)
 		ctx := p.gate.For(t.Context(), client(2, 1))
 		for range 20 {
-			time.Sleep(slice / 2)
-			synctest.Wait()
+			synctest.Sleep(slice / 2)
 			if !Crowded(ctx, large) {
 				t.Fatal("the gate is not crowded during a flood")
 			}

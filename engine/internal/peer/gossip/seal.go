@@ -95,17 +95,17 @@ func (s *signer) seal(name string, object []byte, now time.Time) []byte {
 // openSeal returns the signer's tag and the number of an event. The tag is empty unless the event has a valid signature.
 func openSeal(name string, payload []byte) (tag string, number uint64) {
 	rest, closed := bytes.CutSuffix(payload, []byte(sealEnd))
-	at := bytes.LastIndex(rest, []byte(sealStart))
-	if !closed || at < 0 {
+	signed, encoded, opened := bytes.CutLast(rest, []byte(sealStart))
+	if !closed || !opened {
 		return "", 0
 	}
-	seal, err := base64.RawStdEncoding.AppendDecode(nil, rest[at+len(sealStart):])
+	seal, err := base64.RawStdEncoding.AppendDecode(nil, encoded)
 	if err != nil || len(seal) != sealSize {
 		return "", 0
 	}
 	public, signature := seal[:ed25519.PublicKeySize], seal[ed25519.PublicKeySize+8:]
 	number = binary.LittleEndian.Uint64(seal[ed25519.PublicKeySize:])
-	if !ed25519.Verify(public, signedText(number, name, rest[:at]), signature) {
+	if !ed25519.Verify(public, signedText(number, name, signed), signature) {
 		return "", 0
 	}
 	return base64.RawStdEncoding.EncodeToString(public), number

@@ -158,8 +158,7 @@ func TestCopyWithFixedAddresses(t *testing.T) {
 		}
 		original.Pause()
 		_ = accepted(start("b", "elsewhere", "a"))
-		time.Sleep(callBackTimeout)
-		synctest.Wait()
+		synctest.Sleep(callBackTimeout)
 		original.Serve()
 		if !accepted(original) {
 			t.Fatal("one failed call has displaced the original, which responds to pings")

@@ -187,8 +187,7 @@ func (m *machine) step(to migrateproto.Phase) {
 }
 
 func pass(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 func (m *machine) note(event string) {

@@ -27,8 +27,7 @@ func (s *limitedServer) sendUnread(text string) net.Conn {
 	s.t.Cleanup(func() { _ = client.Close() })
 	s.ln.Offer(server, "")
 	go func() { _, _ = io.WriteString(client, text) }() // until the connection closes
-	time.Sleep(10 * time.Millisecond)                   // virtual; a turn at the gate expires
-	synctest.Wait()
+	synctest.Sleep(10 * time.Millisecond)               // virtual; a turn at the gate expires
 	return client
 }
 

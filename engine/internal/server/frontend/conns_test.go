@@ -124,8 +124,7 @@ func withBothServers(t *testing.T, limits admission.Limits, test func(*testing.T
 				test(t, s)
 				close(s.release)
 				_ = server.Close()
-				time.Sleep(time.Second) // net/http lingers before it closes a connection
-				synctest.Wait()
+				synctest.Sleep(time.Second) // net/http lingers before it closes a connection
 				if len(s.conns.mu.conns) != 0 || s.conns.hasClients() {
 					t.Error("closed connections are still counted")
 				}

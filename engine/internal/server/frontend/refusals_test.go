@@ -40,8 +40,7 @@ func TestNoRefusalIsSilent(t *testing.T) {
 					}
 				}
 				if tc.limit == "header_timeout" || tc.limit == "write_timeout" {
-					time.Sleep(time.Minute)
-					synctest.Wait()
+					synctest.Sleep(time.Minute)
 				}
 				top := s.ledger.Usage(1).Top
 				if total := s.ledger.Usage(0).Refusals; total != repeats || top[0].Client.String() != tc.client || top[0].Refusals != repeats {
@@ -64,8 +63,7 @@ func TestOtherStatusesAreNoRefusals(t *testing.T) {
 		s.send(requestFor("GET /k?status=403")).expect(t, "403")
 		s.send(requestFor("GET /k?status=500")).expect(t, "500")
 		s.send("")
-		time.Sleep(time.Minute)
-		synctest.Wait()
+		synctest.Sleep(time.Minute)
 		if totals := s.ledger.Usage(0).Totals; totals != (budget.Totals{}) || s.status() != "" {
 			t.Errorf("%+v, and the status has %q", totals, s.status())
 		}

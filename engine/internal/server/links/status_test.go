@@ -27,8 +27,7 @@ func TestBoard(t *testing.T) {
 		}}
 		expect := func(after time.Duration, want string) {
 			t.Helper()
-			time.Sleep(after)
-			synctest.Wait()
+			synctest.Sleep(after)
 			if got, _ := b.read(); got != want+"\n" {
 				t.Errorf("the status is %q, want %s", got, want)
 			}

@@ -178,8 +178,7 @@ func TestCompare(t *testing.T) {
 		}
 		want(t, c, "at first", "one disk=passing")
 		at := c.m.Catalog().Index(kv.Query{Kind: kv.QueryCatalog})
-		time.Sleep(3 * compareEvery)
-		synctest.Wait() // a comparison is due at this instant
+		synctest.Sleep(3 * compareEvery) // a comparison is due at this instant
 		if now := c.m.Catalog().Index(kv.Query{Kind: kv.QueryCatalog}); now != at {
 			t.Errorf("the index went from %d to %d without a change", at, now)
 		}

@@ -82,8 +82,7 @@ func TestOutputThatDoesNotWait(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			time.Sleep(step.wait)
-			synctest.Wait()
+			synctest.Sleep(step.wait)
 			if got := c.m.Catalog().ChecksOf("n")[0].Output; got != step.want {
 				t.Errorf("%s: the catalog has the output %q, want %q", step.name, got, step.want)
 			}

@@ -165,8 +165,7 @@ func TestPassiveIgnoresTheTagsOfTheCatalog(t *testing.T) {
 		if err := c.Register(t.Context(), api.CatalogRegistration{Node: "n", SkipNodeUpdate: true, Service: &other}, ""); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(2 * compareEvery)
-		synctest.Wait()
+		synctest.Sleep(2 * compareEvery)
 		if tags := c.m.Catalog().ServicesOf("n")[0].Tags; !slices.Equal(tags, []string{"a"}) {
 			t.Errorf("the catalog has the tags %q", tags)
 		}

@@ -120,7 +120,7 @@ func (w *Writer) Held() {
 	w.t.Helper()
 	for end := time.Now().Add(Bound); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		b, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", w.cmd.Process.Pid))
-		if i := bytes.LastIndexByte(b, ')'); err == nil && i > 0 && bytes.HasPrefix(b[i+1:], []byte(" D")) {
+		if _, rest, _ := bytes.CutLast(b, []byte(")")); err == nil && bytes.HasPrefix(rest, []byte(" D")) {
 			return
 		}
 		select {

@@ -43,8 +43,8 @@ func (e *attemptError) Unwrap() error { return e.err }
 // mayBeBooting reports whether err is typical of a booting machine. A machine that has presented its host key has finished
 // booting.
 func mayBeBooting(err error) bool {
-	var attempt *attemptError
-	if !errors.As(err, &attempt) {
+	attempt, ok := errors.AsType[*attemptError](err)
+	if !ok {
 		return false
 	}
 	switch attempt.at {
@@ -52,16 +52,14 @@ func mayBeBooting(err error) bool {
 		if errors.Is(err, ErrProxy) {
 			return false // the proxy command could not be started
 		}
-		var channel *ssh.OpenChannelError
-		if errors.As(err, &channel) {
+		if channel, ok := errors.AsType[*ssh.OpenChannelError](err); ok {
 			return channel.Reason == ssh.ConnectionFailed // the jump host could not reach it
 		}
-		var name *net.DNSError
-		if errors.As(err, &name) && name.IsNotFound {
+		if name, ok := errors.AsType[*net.DNSError](err); ok && name.IsNotFound {
 			return false
 		}
-		var network net.Error
-		return errors.As(err, &network) && network.Timeout() || errors.Is(err, context.DeadlineExceeded) || dialRefused(err)
+		network, ok := errors.AsType[net.Error](err)
+		return ok && network.Timeout() || errors.Is(err, context.DeadlineExceeded) || dialRefused(err)
 	case stepHello:
 		return broken(err) || errors.Is(err, context.DeadlineExceeded)
 	case stepKey, stepLogin:
@@ -124,8 +122,8 @@ func (h *Host) dial(ctx context.Context, boot time.Duration) (*connection, error
 
 // mayPublishKeys reports whether an attempt failed on a host key that the machine may not have published yet.
 func (h *Host) mayPublishKeys(err error) bool {
-	var attempt *attemptError
-	return h.cfg.HostKey.Again != nil && errors.Is(err, ErrHostKey) && errors.As(err, &attempt) && attempt.on.target() == h.cfg.target()
+	attempt, ok := errors.AsType[*attemptError](err)
+	return h.cfg.HostKey.Again != nil && errors.Is(err, ErrHostKey) && ok && attempt.on.target() == h.cfg.target()
 }
 
 // refetchHostKeys fetches the host keys again. The caller must hold h.dialing.
@@ -264,8 +262,8 @@ func login(ctx context.Context, base net.Conn, conn *watchedConn, e Endpoint, ch
 
 // explain converts a failed attempt to an error with advice for the operator.
 func (h *Host) explain(err error) error {
-	var attempt *attemptError
-	if !errors.As(err, &attempt) {
+	attempt, ok := errors.AsType[*attemptError](err)
+	if !ok {
 		return err
 	}
 	e := &problem.Cause{What: attempt.on.name() + " cannot be reached over SSH", Err: err}

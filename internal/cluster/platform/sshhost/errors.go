@@ -143,9 +143,9 @@ func (e *ExitError) Error() string {
 // broken reports whether err is a transport failure rather than a refusal by the peer. An ExitMissingError counts as
 // one: sshd reports the signal of a killed command, so a channel that closes without a status was cut off.
 func broken(err error) bool {
-	var missing *ssh.ExitMissingError
-	var network net.Error
-	return errors.As(err, &missing) || errors.As(err, &network) || errors.Is(err, io.EOF) ||
+	_, missing := errors.AsType[*ssh.ExitMissingError](err)
+	_, network := errors.AsType[net.Error](err)
+	return missing || network || errors.Is(err, io.EOF) ||
 		errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, net.ErrClosed) || errors.Is(err, io.ErrClosedPipe)
 }
 

@@ -118,8 +118,7 @@ func (h *Host) run(ctx context.Context, c *connection, cmd Command, sudo bool) (
 	if errors.Is(err, errKilled) {
 		return result, fmt.Errorf("%s: %w", cmd.name(), ended(ctx))
 	}
-	var exit *ExitError
-	if errors.As(err, &exit) && cmd.Timeout > 0 && (exit.Code == 124 || exit.Code == 137) {
+	if exit, ok := errors.AsType[*ExitError](err); ok && cmd.Timeout > 0 && (exit.Code == 124 || exit.Code == 137) {
 		return result, fmt.Errorf("%s: %w", cmd.name(), ErrTimeout)
 	}
 	return result, err

@@ -72,8 +72,8 @@ func TestExitStatus(t *testing.T) {
 	h := newHost(t, cfg)
 
 	_, err := h.Run(t.Context(), Command{What: "making a file system", Script: "echo out; echo no such disk >&2; exit 32"})
-	var exit *ExitError
-	if !errors.As(err, &exit) {
+	exit, ok := errors.AsType[*ExitError](err)
+	if !ok {
 		t.Fatal(err)
 	}
 	if diff := cmp.Diff(&ExitError{What: "making a file system", Code: 32, Tail: "no such disk\n"}, exit); diff != "" {
@@ -84,7 +84,7 @@ func TestExitStatus(t *testing.T) {
 	}
 
 	_, err = h.Run(t.Context(), Command{Script: "kill -9 $$"})
-	if !errors.As(err, &exit) || exit.Signal != "KILL" {
+	if exit, ok = errors.AsType[*ExitError](err); !ok || exit.Signal != "KILL" {
 		t.Errorf("got %v", err)
 	}
 
@@ -92,7 +92,7 @@ func TestExitStatus(t *testing.T) {
 	// form, nor the remainder of a truncated one.
 	result, err := h.Run(t.Context(), Command{Script: `i=0; while [ $i -lt 2000 ]; do echo "$A hunter2hunter2" >&2; i=$((i+1)); done; printf %s "$A" | base64 >&2; echo the end >&2; exit 1`,
 		SecretEnv: map[string]string{"A": "s3cret-of-the-command"}, OutputLimit: 1000})
-	if !errors.As(err, &exit) {
+	if exit, ok = errors.AsType[*ExitError](err); !ok {
 		t.Fatal(err)
 	}
 	if len(result.Stderr) != 1000 || !result.Cut {

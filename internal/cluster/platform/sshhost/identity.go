@@ -57,7 +57,7 @@ func (k Key) identity(file string) (*credentials, error) {
 // publicOf returns the public half of an encrypted private key, or nil if it cannot be determined.
 func publicOf(file string, text []byte) ssh.PublicKey {
 	_, err := ssh.ParseRawPrivateKey(text)
-	if missing := (*ssh.PassphraseMissingError)(nil); errors.As(err, &missing) && missing.PublicKey != nil {
+	if missing, ok := errors.AsType[*ssh.PassphraseMissingError](err); ok && missing.PublicKey != nil {
 		return missing.PublicKey
 	}
 	return readPublic(file + ".pub")

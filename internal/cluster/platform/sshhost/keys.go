@@ -123,7 +123,7 @@ func (k Key) RefusedBy(authorized []string) bool {
 func (k Key) parse(pem []byte, source string) (*credentials, error) {
 	pem = textfile.Normalize(pem)
 	signer, err := ssh.ParsePrivateKey(pem)
-	if missing := (*ssh.PassphraseMissingError)(nil); errors.As(err, &missing) {
+	if _, ok := errors.AsType[*ssh.PassphraseMissingError](err); ok {
 		if k.Passphrase == "" {
 			return nil, fmt.Errorf("%w, and none was given: %s", ErrPassphrase, source)
 		}

@@ -38,7 +38,7 @@ command -v sudo >/dev/null 2>&1 || exit 3
 sudo -n -- /bin/sh -c : || exit 4
 exit 2`}, false)
 	code := isRoot
-	if exit := (*ExitError)(nil); errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*ExitError](err); ok {
 		switch code = exit.Code; code {
 		case maySudo:
 			err = nil

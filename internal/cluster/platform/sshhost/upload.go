@@ -268,7 +268,7 @@ func (h *Host) Rollback(ctx context.Context, file string, root bool) error {
 
 // exitCode returns the exit status in err, or 0 if err is not an *ExitError.
 func exitCode(err error) int {
-	if exit := (*ExitError)(nil); errors.As(err, &exit) {
+	if exit, ok := errors.AsType[*ExitError](err); ok {
 		return exit.Code
 	}
 	return 0

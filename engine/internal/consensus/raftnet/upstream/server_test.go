@@ -73,8 +73,7 @@ func (s *server) stop() { must(s.t, s.Shutdown().Error()) }
 
 // advance lets virtual time pass, and waits until raft is idle.
 func advance(d time.Duration) {
-	time.Sleep(d)
-	synctest.Wait()
+	synctest.Sleep(d)
 }
 
 // lead makes b the leader of term 2. Its log then ends with entry 2, which is committed.

@@ -155,8 +155,7 @@ func (c *cluster) lead(i int) {
 
 // after advances time by d and returns the number of archives.
 func (c *cluster) after(d time.Duration) int {
-	time.Sleep(d) // virtual time
-	synctest.Wait()
+	synctest.Sleep(d) // virtual time
 	return len(c.shelf.names())
 }
 

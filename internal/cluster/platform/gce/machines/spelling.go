@@ -49,10 +49,8 @@ func Zone(value string) string { return nameIn("zones", value) }
 
 // RegionOf returns the region of a zone, such as us-east4 for us-east4-a.
 func RegionOf(zone string) string {
-	if i := strings.LastIndexByte(zone, '-'); i >= 0 {
-		return zone[:i]
-	}
-	return zone
+	region, _, _ := strings.CutLast(zone, "-")
+	return region
 }
 
 // MachineType returns the name in a machine type's link or path.
