@@ -18,8 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// mixedVersions returns a client whose server ignores the parameters of pages and changes while old is set.
-func mixedVersions(t *testing.T, old *atomic.Bool) *api.Client {
+// sometimesConsul returns a client whose server, like Consul, ignores the parameters of pages and changes while old is set.
+func sometimesConsul(t *testing.T, old *atomic.Bool) *api.Client {
 	t.Helper()
 	b := endpointtest.NewMemory()
 	_, err := b.Apply(t.Context(), "default", kv.Command{Op: kv.OpLevel, Index: kv.LatestLevel()})
@@ -39,7 +39,7 @@ func mixedVersions(t *testing.T, old *atomic.Bool) *api.Client {
 func TestChangesWithMixedVersions(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var old atomic.Bool
-		c, ctx := mixedVersions(t, &old), t.Context()
+		c, ctx := sometimesConsul(t, &old), t.Context()
 		keys, at := map[string]api.KVPair{}, api.Position{}
 		for i, step := range []struct {
 			old         bool
@@ -75,10 +75,10 @@ func TestChangesWithMixedVersions(t *testing.T) {
 	})
 }
 
-func TestPagesWithMixedVersions(t *testing.T) {
+func TestPagesOfAServerThatIgnoresThem(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var old atomic.Bool
-		c, want := mixedVersions(t, &old), []string{"p/a", "p/b &+%", "p/c", "p/d", "p/e"}
+		c, want := sometimesConsul(t, &old), []string{"p/a", "p/b &+%", "p/c", "p/d", "p/e"}
 		for _, key := range want {
 			must(t, c.Put(t.Context(), key, nil, api.Write{}))
 		}
@@ -96,7 +96,7 @@ func TestPagesWithMixedVersions(t *testing.T) {
 				page, more = m.Next, m.More
 			}
 			if !slices.Equal(got, want) {
-				t.Errorf("with an old server from page %d on: got %q", firstOld, got)
+				t.Errorf("without pages from page %d on: got %q", firstOld, got)
 			}
 		}
 	})

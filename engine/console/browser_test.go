@@ -10,7 +10,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"io"
 	"maps"
 	"net/http"
 	"net/http/httptest"
@@ -402,9 +401,6 @@ func TestBrowserUnreachable(t *testing.T) {
 	p.until(`document.querySelector(".store .badge").textContent.endsWith("side disk") && document.getElementById("icon").href.includes("icon-warn")`)
 	h.set(console.StartFixture(t, "no-leader"))
 	p.until(`!document.querySelector(".chart").kept && document.title === "orders / a: no leader · Holdfast"`)
-	// A server of release 0.2.0 responds with rendered HTML instead of its state.
-	h.set(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = io.WriteString(w, `{"boot": "x", "parts": {}}`) }))
-	p.shows("runs an earlier version")
 }
 
 // switchable is a handler that can be replaced while it serves.

@@ -20,8 +20,8 @@ import (
 //
 //	{"version":1,"sizes":{"1":16777216,…},"crc32c":"…"}
 //
-// The name is that of an incomplete journal file. Earlier releases, which remove files without unlisting them, therefore
-// delete the inventory when they open the journal. An absent or damaged inventory proves nothing, and is written again.
+// The name is that of an incomplete journal file, but the file is complete. An absent or damaged inventory proves nothing,
+// and is written again.
 const (
 	inventoryName    = "inventory" + journalSuffix + ".new"
 	inventoryVersion = 1

@@ -160,7 +160,7 @@ type search struct {
 	r       rules
 	either  bool // the first durable copy acknowledges an append
 	backlog bool // appends may be skipped, and records adopted (rules 21 to 23)
-	earlier bool // recovery replays entries before the first of the primary, like earlier versions
+	earlier bool // recovery replays entries before the first of the primary
 	maxOps  int
 	crashes int
 	seen    map[string]bool

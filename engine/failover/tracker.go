@@ -132,7 +132,7 @@ func (l *opTracker) onDurable(epoch uint64, s seq) {
 func (l *opTracker) onApplied(s seq) { l.applied = max(l.applied, s) }
 
 // onSkipped records that the primary was emptied instead of receiving the appends up to s (rule 21). Rule 19 does not
-// cover them: earlier versions would replay them over later entries.
+// cover them.
 func (l *opTracker) onSkipped(s seq) { l.other = max(l.other, s) }
 
 // onFenced records that a fence at s is durable.

@@ -32,7 +32,7 @@ func TestAuthorOutlivesItsToken(t *testing.T) {
 	r, write := newRecording(t, 1<<20), Command{Op: OpPut, Key: "k"}
 	r.describeToken(deployer)
 	if notices := r.Notices(); len(notices) > 0 {
-		t.Errorf("older servers lack the notices %+v", notices)
+		t.Errorf("the level is too low for the notices %+v", notices)
 	}
 	before := r.by(deployer, write)
 	r.do(before, Command{Op: OpLevel, Index: authorLevel})

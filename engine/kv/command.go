@@ -16,7 +16,7 @@ const (
 	MaxKeyBytes = 512
 	// MaxValueBytes is the largest value that every level accepts, and Consul's default for kv_max_value_size.
 	MaxValueBytes = 512 << 10
-	// LargestValueBytes is the largest value from level 11. Earlier releases cannot restore a backup that has one.
+	// LargestValueBytes is the largest value from level 11.
 	LargestValueBytes = 1 << 20
 )
 

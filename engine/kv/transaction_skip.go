@@ -22,7 +22,7 @@ const flagSkips = 1 << 63
 // Skip lets a VerbGetTree pass over ranges of keys without visiting them. The ranges must be in ascending order. If they
 // contain keys, the result has the first of these without its value, which shows that something was omitted.
 //
-// The caller must still filter the result: earlier versions ignore the ranges, and so does the log below level 10.
+// The caller must still filter the result: the log ignores the ranges below level 10.
 func (o *TxnOp) Skip(ranges []KeyRange) {
 	o.Flags, o.Value = flagSkips, nil
 	for _, r := range ranges {

@@ -74,7 +74,7 @@ func TestAlerts(t *testing.T) {
 	}
 }
 
-// released are the names of the alerts of 0.5.0, by their severity. Routes and silences refer to both.
+// released are the names of the alerts that have been released, by their severity. Routes and silences refer to both.
 var released = map[string]string{
 	"critical": `LogOnSecondary PrimaryHung ServerLostWithDisk JournalFilling DataDiskRunningOut SideDiskRunningOut QuorumAtRisk QuorumLost
 		NoLeader NotReady DiskFull DataQuotaExceeded ClientsTurnedAway CertificateExpired ReplicasDiffer FileCorrupt LogCorrupt

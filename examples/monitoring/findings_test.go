@@ -135,7 +135,7 @@ func TestEveryFindingFires(t *testing.T) {
 	}, nil)
 }
 
-// incidents has the alerts of findings, without the prefix Holdfast. Those of 0.5.0 fired for the same incidents.
+// incidents has the alerts of findings, without the prefix Holdfast.
 var incidents = map[reported]string{
 	{health.FailedOver, health.Warning, health.Hanging, ""}:   "LogOnSecondary PrimaryHung",
 	{health.FailedOver, health.Warning, "", ""}:               "LogOnSecondary",

@@ -74,10 +74,10 @@ func TestRoles(t *testing.T) {
 		server string
 		to     []string
 	}{
-		"a request of an earlier release": {a, "", toWeb},
-		"a request for a client node":     {a, "web", toWeb},
-		"a second recipient":              {a, "b", append(toWeb, s.collect()["a"].Recipient)},
-		"a request to a client node":      {web, "a", toWeb},
+		"a request without a server":  {a, "", toWeb},
+		"a request for a client node": {a, "web", toWeb},
+		"a second recipient":          {a, "b", append(toWeb, s.collect()["a"].Recipient)},
+		"a request to a client node":  {web, "a", toWeb},
 	} {
 		_, err := tc.from.client.ExportPKIToServer(t.Context(), tc.server, tc.to)
 		if refusal, ok := errors.AsType[*agentapi.Error](err); !ok || refusal.Field != "server" {

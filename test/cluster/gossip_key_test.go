@@ -225,7 +225,7 @@ func TestGossipKeyIsIntroduced(t *testing.T) {
 	})
 }
 
-// Whatever a node has stored about older nodes, it requires the key from its first start on.
+// Whatever a node has stored about other nodes, it requires the key from its first start on.
 func TestGossipKeyIsRequiredAfterUpgrade(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -179,7 +179,7 @@ func TestTokenOfRegistrationIsDeleted(t *testing.T) {
 	})
 }
 
-// A client node that runs an earlier release sends no token with its own requests.
+// A client node that has no token sends none with its own requests.
 func TestNodeWithoutTokens(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

@@ -22,7 +22,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 )
 
-// TestFormerNames checks that bin/release still has the archives under the names that 0.4.0 gave them.
+// TestFormerNames checks that bin/release still has the archives under their former names, which scripts use.
 func TestFormerNames(t *testing.T) {
 	for former, current := range map[string]string{
 		"holdfast_*_linux_" + runtime.GOARCH + ".tar.gz":    binaryArchive,

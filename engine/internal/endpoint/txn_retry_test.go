@@ -28,21 +28,16 @@ func (b deduplicating) Apply(ctx context.Context, partition string, cmd kv.Comma
 // After the first attempt, the comparison fails. The retry must still report the first attempt's success.
 func TestRetriedCatalogWriteKeepsItsResult(t *testing.T) {
 	const create = `[{"Node": {"Verb": "cas", "Node": {"Node": "n", "Address": "10.0.0.1"}}}]`
-	for name, retry := range map[string]http.Header{
-		"marked":   {"Holdfast-Caller": {"address=10.0.0.2"}, "Holdfast-Retry": {"1"}},
-		"unmarked": {},
-	} {
-		g := startGuarded(t, "deny")
-		token := g.token("n", `node "n" { policy = "write" }`)
-		server := endpointtest.Handler(deduplicating{g.access.Memory}, wiring.Config{Access: g.access})
-		for attempt, header := range []http.Header{{}, retry} {
-			r := httptest.NewRequestWithContext(t.Context(), http.MethodPut, "http://localhost/v1/txn?token="+token, strings.NewReader(create))
-			r.Header = header
-			w := httptest.NewRecorder()
-			server.ServeHTTP(w, request.From(relay.Accept(w, r), &request.Origin{Node: "app1", Write: kv.ID{Origin: 7, Seq: 1, Floor: 1}}))
-			if w.Code != http.StatusOK {
-				t.Errorf("%s, attempt %d: %d %s", name, attempt, w.Code, w.Body)
-			}
+	g := startGuarded(t, "deny")
+	token := g.token("n", `node "n" { policy = "write" }`)
+	server := endpointtest.Handler(deduplicating{g.access.Memory}, wiring.Config{Access: g.access})
+	for attempt, header := range []http.Header{{}, {"Holdfast-Caller": {"address=10.0.0.2"}, "Holdfast-Retry": {"1"}}} {
+		r := httptest.NewRequestWithContext(t.Context(), http.MethodPut, "http://localhost/v1/txn?token="+token, strings.NewReader(create))
+		r.Header = header
+		w := httptest.NewRecorder()
+		server.ServeHTTP(w, request.From(relay.Accept(w, r), &request.Origin{Node: "app1", Write: kv.ID{Origin: 7, Seq: 1, Floor: 1}}))
+		if w.Code != http.StatusOK {
+			t.Errorf("attempt %d: %d %s", attempt, w.Code, w.Body)
 		}
 	}
 }

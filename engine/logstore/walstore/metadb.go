@@ -98,7 +98,7 @@ func (m *metaDB) Close() error {
 }
 
 // checkSegments checks that the list of segments is consistent, and that it agrees with the directory and with the
-// durable mark (mark.go), before anything acts on it. The list has no checksum if an earlier release wrote it, and
+// durable mark (mark.go), before anything acts on it. The list has no checksum if a release before 0.3.0 wrote it, and
 // raft-wal deletes every segment that is not in it.
 func checkSegments(fsys vfs.FS, dir string, state types.PersistentState, durable *mark) error {
 	path := filepath.Join(dir, MetaFileName)

@@ -25,7 +25,7 @@ import (
 //
 //  1. It writes sealed segments and an empty tail, with new IDs and with rewrittenSuffix, which every release ignores.
 //  2. One commit of wal-meta.db lists them instead of the old ones.
-//  3. It removes the suffixes. Until then, earlier releases refuse the log, because segments are missing.
+//  3. It removes the suffixes.
 //
 // The next Open completes or undoes an interrupted rewrite, and deletes the segments that are no longer listed.
 const rewrittenSuffix = ".rewritten"

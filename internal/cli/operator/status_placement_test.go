@@ -28,8 +28,8 @@ func TestPrintPlacement(t *testing.T) {
 		nodes []nodeStatus
 		want  string
 	}{
-		"older leader": {nodes: []nodeStatus{node("a", "Leader", nil), node("b", "Follower", placement)}},
-		"one voter":    {nodes: []nodeStatus{node("a", "Leader", &api.LeaderPlacement{Voters: placement.Voters[:1]})}},
+		"leader without a report": {nodes: []nodeStatus{node("a", "Leader", nil), node("b", "Follower", placement)}},
+		"one voter":               {nodes: []nodeStatus{node("a", "Leader", &api.LeaderPlacement{Voters: placement.Voters[:1]})}},
 		"several": {nodes: []nodeStatus{node("a", "Leader", placement), {Name: "b"}, node("c", "Follower", placement)}, want: `
 leader placement of default: auto, prefers region=east
   quorum latency: a 26.0 ms, b unknown (it does not respond)

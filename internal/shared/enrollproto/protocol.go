@@ -21,7 +21,7 @@ import (
 const ALPN = "holdfast-enroll"
 
 // ALPNWithOffer is listed in addition to ALPN by nodes that know enrollment authorities. Those are not among the CAs in the handshake,
-// because an earlier release would accept their certificates for servers.
+// because a node must not accept their certificates for servers.
 const ALPNWithOffer = "holdfast-enroll/2"
 
 // Selected reports whether a negotiated application protocol is a version of this one.

@@ -60,11 +60,11 @@ type State struct {
 	// OtherPartitions are not part of a migration.
 	OtherPartitions []string `json:"other_partitions,omitempty"`
 	Pending         *Pending `json:"pending,omitempty"`
-	// Data is the size of the data and its quota. Servers before 0.3.0 do not report it.
+	// Data is the size of the data and its quota.
 	Data api.DataUsage `json:"data,omitzero"`
 	// PrefixQuotas are the quotas of key prefixes.
 	PrefixQuotas []PrefixQuota `json:"prefix_quotas,omitempty"`
-	// Enforces is empty for servers before 0.3.0, which enforce none of these settings.
+	// Enforces has the settings that restrict what a token may do.
 	Enforces Enforcement `json:"enforces,omitzero"`
 	// Secrets is the value of the setting acl.secret_storage. It is empty if the operator has not chosen one.
 	Secrets string `json:"secrets,omitempty"`

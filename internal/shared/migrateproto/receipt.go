@@ -11,7 +11,7 @@ import (
 	"sort"
 )
 
-// ReceiptRecord is the name of the row in the ACL table that holds the Receipt. Releases before 0.3.0 ignore it.
+// ReceiptRecord is the name of the row in the ACL table that holds the Receipt.
 const ReceiptRecord = "migration-receipt"
 
 // A Receipt records what a cluster received from a completed migration: everything that the source had at Index, except what

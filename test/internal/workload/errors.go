@@ -34,8 +34,8 @@ var allowedErrors = []allowedError{
 	{http.StatusServiceUnavailable, "context canceled", unknown},
 }
 
-// These errors are allowed only for requests that name them. Each text also occurs in the errors of earlier releases,
-// which run during an upgrade.
+// These errors are allowed only for requests that name them. Each text also occurs in the errors of the previous release,
+// which runs during an upgrade.
 var (
 	permissionDenied = allowedError{http.StatusForbidden, "Permission denied", rejected}
 	tokenNotFound    = allowedError{http.StatusForbidden, "ACL not found", rejected}

@@ -218,7 +218,6 @@
         const { value: data } = await read("/ui/data", { ...charts.query(), node }, { token: null, timeout: 3000 });
         if (mine !== request) return;
         const n = data.node;
-        if (!n) throw new APIError(0, "This server runs an earlier version of Holdfast. Open /ui/node at its own address.");
         node = n.name; // a load balancer may send the next request to another server
         const restarted = data.boot !== (boot ?? data.boot);
         boot = data.boot;

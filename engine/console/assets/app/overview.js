@@ -30,14 +30,11 @@
     h("p", null, dot(severityTones[f.severity], capitalize(f.severity)), " ", h("b", null, capitalize(f.summary))),
     note(f.detail), h("p", null, f.remedy));
 
-  // A client node may relay the status of a server of an earlier release, which has no problems and no verdicts.
-  const ungrouped = (f) => f.node ? { ...f, summary: `node ${f.node}: ${f.summary}` } : f;
-
   function servers(c) {
     const lines = (s, render) => s.disks.length > 0 ? s.disks.map((d) => h("div", null, render(d))) : "–";
     return table({
       Server: (s) => [s.error ? s.name : link(s.name, "node", { node: s.name }), note(address(s.address))],
-      Status: (s) => s.verdict ? dot(s.verdict.tone, s.verdict.word) : s.error ? dot("bad", "unreachable") : "responds",
+      Status: (s) => dot(s.verdict.tone, s.verdict.word),
       Role: (s) => !s.error && Object.values(c.leaders).includes(s.name) ? "leader" : s.voter ? "voter" : "non-voter",
       Version: (s) => s.error ? "–" : [s.version, h("span", { class: "note" }, "started ", ago(s.started_at, c.at))],
       "Data disks": (s) => lines(s, (d) => h("span", { title: d.path }, d.size_bytes ? `${bytes(d.free_bytes)} free of ${bytes(d.size_bytes)}` : d.path)),
@@ -63,9 +60,9 @@
         const tone = statusTones[c.health.status], word = c.health.status.replace("_", " ");
         Object.assign(view, { title: `${c.name}: ${word}`, tone });
         patch(head, h("h1", null, c.name), h("span", { class: "badge " + tone }, word));
-        patch(verdict, c.summary ?? "");
+        patch(verdict, c.summary);
         patch(glance, tiles(c));
-        patch(problems, (c.problems ?? c.health.findings.map(ungrouped)).map(finding));
+        patch(problems, (c.problems ?? []).map(finding));
         patch(serverTable, servers(c));
         patch(source, `As seen from server ${c.observer}.`);
         patch(history, table({ Time: (i) => ago(i.at, c.at), Event: (i) => capitalize(i.kind), Detail: (i) => `Node ${i.node} ${i.detail}.` },

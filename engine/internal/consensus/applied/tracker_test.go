@@ -42,7 +42,7 @@ func trackerOf(terms string, p *progress) *Tracker {
 
 var header = raft.RPCHeader{ID: []byte("b"), Addr: []byte("b:1")}
 
-// lastAppend returns the append of a log's last entry in term 9, as an earlier release sends it.
+// lastAppend returns the append of a log's last entry in term 9.
 func lastAppend(terms string) *raft.AppendEntriesRequest {
 	log := logOf(terms)
 	previous := log[len(log)-2]

@@ -9,7 +9,7 @@
 // reaches its own conclusion, so the leader is checked like any other server.
 //
 // A server has diverged if a majority of all voters share a digest that differs from its own.
-// Unreachable voters and those that run an older version count toward the total, so the servers
+// Voters that have not reported a digest count toward the total, so the servers
 // that remain after such a [Quarantine] are always a quorum. That is not so after a [Loss].
 package divergence
 

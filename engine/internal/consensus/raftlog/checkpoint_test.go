@@ -11,8 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
-// Applying a checkpoint changes neither the index nor the snapshot of a state machine that is unaware of checkpoints,
-// as on nodes of an earlier version.
+// Applying a checkpoint changes neither the index nor the snapshot of a state machine that is unaware of checkpoints.
 func TestCheckpointIsNoCommand(t *testing.T) {
 	m := kv.New()
 	if _, err := m.Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpPut, Key: "k", Value: []byte("v")})); err != nil {

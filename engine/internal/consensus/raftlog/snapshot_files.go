@@ -29,7 +29,7 @@ import (
 //	meta.json  raft's metadata, with the size and CRC-64 of state.bin
 //	meta.crc   "crc32c XXXXXXXX\n", the checksum of meta.json
 //
-// Raft writes the first two. Earlier versions neither write nor read meta.crc, so it is added to a snapshot that lacks
+// Raft writes the first two. Releases before 0.3.0 wrote no meta.crc, so it is added to a snapshot that lacks
 // it if the metadata is self-consistent.
 const (
 	stateFile    = "state.bin"

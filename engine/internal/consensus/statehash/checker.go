@@ -39,7 +39,7 @@ type Options struct {
 	Interval func() time.Duration
 }
 
-// An ExchangeFunc sends a report to a server and returns that server's, which is nil from older versions.
+// An ExchangeFunc sends a report to a server and returns that server's, which may be nil.
 type ExchangeFunc func(context.Context, raft.Server, *divergence.Report) (*divergence.Report, error)
 
 // A Checker connects a divergence.Monitor to the log, the state machine and the other servers.
@@ -236,7 +236,7 @@ func (c *Checker) exchange(ctx context.Context, s raft.Server, exchange Exchange
 	c.receive(peernet.NodeOf(string(s.ID)), response)
 }
 
-// receive records the report of an authenticated node. Older versions send none.
+// receive records the report of an authenticated node, if it has sent one.
 func (c *Checker) receive(node string, report *divergence.Report) {
 	if report != nil && peernet.NodeOf(report.Server) == node && c.r.Running() {
 		c.update(func(m *divergence.Monitor) { m.Receive(report) })

@@ -8,7 +8,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -39,21 +38,7 @@ func (g *Guard) endSession(ctx context.Context, id *acl.Identity, partition stri
 // needsLog reports whether a transaction must enter the log even if it changes nothing. Only the log knows the result of an
 // earlier attempt. During a migration, nodes register their services, but the leader refuses to evaluate transactions.
 func (g *Guard) needsLog(ctx context.Context) bool {
-	return mayBeRetry(ctx) || g.migrating()
-}
-
-// mayBeRetry reports whether an earlier attempt of a request may have been applied. Client nodes of version 0.1.1 do not mark
-// their retries. They are the only ones that relay a request without naming its caller.
-func mayBeRetry(ctx context.Context) bool {
-	if relay.Retried(ctx) {
-		return true
-	}
-	origin := request.OriginOf(ctx)
-	if origin == nil || origin.Own || origin.Write == (kv.ID{}) {
-		return false
-	}
-	_, named := relay.CallerOf(ctx)
-	return !named
+	return relay.Retried(ctx) || g.migrating()
 }
 
 // evaluate returns the result of a transaction that is inert and pinned (kv.Catalog.Inert), in the leader's state.

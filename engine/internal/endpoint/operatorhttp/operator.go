@@ -174,7 +174,7 @@ func (e *Endpoints) Settings(w http.ResponseWriter, r *http.Request, p *request.
 }
 
 // levelAdvice explains a change that the state machine has refused for an unknown name. The state machine cannot, because its
-// results must equal those of older versions. The advice is empty if this version does not know one of the names either.
+// results must be the same in every release. The advice is empty if this version does not know one of the names either.
 func levelAdvice(change map[string]*string) (advice string) {
 	var highest uint64
 	for _, name := range slices.Sorted(maps.Keys(change)) {

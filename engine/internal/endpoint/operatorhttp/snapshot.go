@@ -104,8 +104,8 @@ var restoreParams = []string{
 	"dc", "ns", "token", "pretty", "wait", "relay-factor", "stale", "consistent",
 }
 
-// restore serves PUT /v1/snapshot, and POST for a dry run. A dry run has its own method because earlier releases ignore the
-// parameter, and would restore the archive.
+// restore serves PUT /v1/snapshot, and POST for a dry run. A dry run has its own method so that a request that loses the
+// parameter cannot restore the archive.
 func (e *Endpoints) restore(w http.ResponseWriter, r *http.Request, p *request.Params) error {
 	for name := range r.URL.Query() {
 		if !slices.Contains(restoreParams, name) {

@@ -136,8 +136,8 @@ const maxHistory = 20
 // sameDeparture is the time within which two servers have received the last report of a third.
 const sameDeparture = 10 * time.Second
 
-// mergeHistory lists each incident once, at the time of the server that saw it first. Servers share their timelines, but those of
-// earlier releases report only what they have seen themselves.
+// mergeHistory lists each incident once, at the time of the server that saw it first. Servers share their timelines, but
+// one that is cut off reports only what it has seen itself.
 func mergeHistory(reports []*api.NodeStores) []api.Incident {
 	all := []api.Incident{}
 	for _, r := range reports {

@@ -43,7 +43,7 @@ type Source struct {
 	// Address returns the server port of a node, or the empty string. It is nil on a client node.
 	Address func(node string) string
 	// IsServer reports whether a caller is one of the cluster's servers. A server certificate does not prove that: a removed server
-	// has one, and so has a client node of an earlier release. The caller's address is only its claim.
+	// has one. The caller's address is only its claim.
 	IsServer func(ctx context.Context, caller peernet.Peer) bool
 }
 

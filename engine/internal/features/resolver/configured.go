@@ -25,7 +25,7 @@ import (
 const (
 	replicateInterval = alignedtick.Rest
 	// initialPrefix, followed by the hash of a secret, names the record that marks the initial management token as
-	// created. The record keeps a deleted token from being created again. Older versions ignore it.
+	// created. The record keeps a deleted token from being created again.
 	initialPrefix = "initial-management/"
 )
 

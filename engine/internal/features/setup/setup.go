@@ -13,7 +13,7 @@
 // default the same entry restricts ACL bootstrap, because the servers' owner tokens can still perform it.
 //
 // After a restore, a record in the ACL table holds the index of each partition. No client could write before, so
-// everything up to these indexes came from the archive. Older versions ignore the record.
+// everything up to these indexes came from the archive.
 package setup
 
 import (

@@ -41,7 +41,7 @@ func merge(have, other *record) *record {
 		next = *other
 	}
 	next.Author = cmp.Or(have.Author, other.Author)
-	next.Restore = cmp.Or(have.Restore, other.Restore) // a server of 0.5.0 omits it
+	next.Restore = cmp.Or(have.Restore, other.Restore) // an event that 0.5.0 has stored lacks it
 	next.Detail = either(have.Restore == "" && other.Restore != "", other.Detail, next.Detail)
 	if !newer && next.Author == have.Author && next.Restore == have.Restore {
 		return nil

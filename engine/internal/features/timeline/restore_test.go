@@ -62,8 +62,8 @@ func TestRevivalIsOneEvent(t *testing.T) {
 	}
 }
 
-// A server of 0.5.0 derives the same event without the command, and may send it first.
-func TestOlderServerDoesNotEraseARestore(t *testing.T) {
+// An event that 0.5.0 has stored lacks the command, and may arrive before or after the same event with it.
+func TestStoredEventDoesNotEraseARestore(t *testing.T) {
 	without := record{TimelineEvent: api.TimelineEvent{ID: "e", Kind: api.TimelineACL}}
 	with := without
 	with.Restore = "command"

@@ -91,7 +91,7 @@ func (r *run) event() api.TimelineEvent {
 	}
 }
 
-// event has the ID that a server of 0.5.0 gives the same burst.
+// event has the ID under which 0.5.0 has stored the same burst, so that a replay does not repeat it.
 func (b *burst) event() api.TimelineEvent {
 	e := b.first.event(0)
 	e.ID += "-burst"

@@ -25,7 +25,7 @@ const (
 	reuse = 250 * time.Millisecond
 )
 
-// shareBackoff is the pause after failed exchanges in the background. A server of an earlier release refuses them all.
+// shareBackoff is the pause after failed exchanges in the background.
 var shareBackoff = retry.Backoff{Min: time.Second, Max: time.Minute}
 
 // A cursor is a revision of the set of one process.

@@ -197,7 +197,7 @@ func (c *Claims) askOthers(ctx context.Context) PrefixReport {
 			continue
 		}
 		asking.Go(func() {
-			report, _ := other.ask(ctx) // without a report, as from an earlier release, the local copy counts
+			report, _ := other.ask(ctx) // without a report, the local copy counts
 			mu.Lock()
 			defer mu.Unlock()
 			for _, q := range c.quota.prefixQuotas() {

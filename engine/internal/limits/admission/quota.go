@@ -82,7 +82,7 @@ func (q *Quota) checkTotal(state *kv.StateMachine, cmd []byte) error {
 	if q.limit == 0 {
 		return nil
 	}
-	if kv.OpOf(cmd) == kv.OpLoad { // earlier releases send loads without CheckRestore
+	if kv.OpOf(cmd) == kv.OpLoad { // the quota also holds for a sender that has not called CheckRestore
 		if c, _, err := kv.DecodeCommand(cmd); err == nil && c.Index > 0 && !strings.HasPrefix(c.Key, CheckedLoad) && q.sum((*kv.StateMachine).LoadBytes) >= q.limit {
 			return fmt.Errorf("%w: the snapshot needs more than the quota of %s. Give the servers more memory, or raise limits.data_quota", ErrQuota, mebibytes(q.limit))
 		}

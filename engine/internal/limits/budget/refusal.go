@@ -18,7 +18,7 @@ const (
 	Descriptors Limit = "descriptors"
 )
 
-// LimitHeader has the Limit in a response with status 429. Releases before 0.3.0 omit it.
+// LimitHeader has the Limit in a response with status 429.
 const LimitHeader = "Holdfast-Limit"
 
 // A Severity is what a refusal says about the node's health.

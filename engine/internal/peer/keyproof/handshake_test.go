@@ -103,7 +103,7 @@ func TestProofIsNotTransferable(t *testing.T) {
 	}
 }
 
-// Datacenters of 0.5.0 send this value.
+// Datacenters of the previous release send this value.
 func TestReleasedWANProof(t *testing.T) {
 	const want = "157e5f921b472c7f5c270a3fa6c1724398278bb5dc308259afe0476959f63501"
 	if got := hex.EncodeToString(Sum([]byte("k"), WANRequest, nil)); got != want {

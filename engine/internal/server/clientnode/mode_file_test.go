@@ -45,7 +45,7 @@ func TestStartMode(t *testing.T) {
 		"edited":               {file: modeFile, text: strings.Replace(allow, "allow", "off", 1), want: aclDeny},
 		"empty":                {file: modeFile, want: aclDeny},
 		"later version":        {file: modeFile, text: `{"Version": 2, "Mode": "off"}`, want: aclDeny},
-		"earlier release":      {file: gossip.MemoryFile, want: aclDeny},
+		"files before 0.4.0":   {file: gossip.MemoryFile, want: aclDeny},
 	} {
 		c := &Client{log: hclog.NewNullLogger(), cfg: Options{Dir: t.TempDir(), AssumeNoACLs: !tc.secured}}
 		c.cfg.Restrictions.ACL = tc.block
