@@ -14,7 +14,7 @@ import (
 )
 
 func TestRead(t *testing.T) {
-	s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	s := httptest.NewTestServer(t, http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch r.URL.Path {
 		case "/token":
 			_ = json.NewEncoder(w).Encode(r.Header.Get("X-Consul-Token"))
@@ -29,7 +29,6 @@ func TestRead(t *testing.T) {
 			http.Error(w, strings.Repeat("x", 2*maxReason), http.StatusServiceUnavailable)
 		}
 	}))
-	defer s.Close()
 	c := Client{Transport: s.Client().Transport, Header: http.Header{"X-Consul-Token": {"secret"}}, MaxBytes: 1000}
 
 	var got string
