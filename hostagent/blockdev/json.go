@@ -4,8 +4,10 @@
 package blockdev
 
 import (
-	"bytes"
 	"encoding/json"
+	"encoding/json/jsontext"
+	jsonv2 "encoding/json/v2"
+	"errors"
 	"fmt"
 	"io"
 )
@@ -16,71 +18,44 @@ import (
 type Report []Device
 
 // MarshalJSON implements json.Marshaler.
-func (r Report) MarshalJSON() ([]byte, error) { return report(r, false) }
+func (r Report) MarshalJSON() ([]byte, error) { return json.Marshal(report(r, false)) }
 
 // JSON writes a Report. If human is true, sizes are strings ("54.7M"), as lsblk prints them without --bytes.
 func JSON(w io.Writer, devices []Device, human bool) error {
-	data, err := report(devices, human)
-	if err != nil {
+	enc := json.NewEncoder(w)
+	enc.SetIndent("", "   ")
+	return enc.Encode(report(devices, human))
+}
+
+func report(devices []Device, human bool) orderedObject {
+	return orderedObject{{"blockdevices", objects(Tree(devices), human)}}
+}
+
+func objects(nodes []Node, human bool) []orderedObject {
+	all := make([]orderedObject, len(nodes))
+	for i, n := range nodes {
+		all[i] = fields(n, human)
+		if len(n.Children) > 0 {
+			all[i] = append(all[i], field{"children", objects(n.Children, human)})
+		}
+	}
+	return all
+}
+
+// orderedObject is a JSON object that keeps its keys in order, for readability.
+type orderedObject []field
+
+// MarshalJSONTo implements jsonv2.MarshalerTo.
+func (o orderedObject) MarshalJSONTo(enc *jsontext.Encoder) error {
+	if err := enc.WriteToken(jsontext.BeginObject); err != nil {
 		return err
 	}
-	var out bytes.Buffer
-	if err := json.Indent(&out, data, "", "   "); err != nil {
-		return fmt.Errorf("printing devices: %w", err)
-	}
-	out.WriteByte('\n')
-	_, err = w.Write(out.Bytes())
-	return err
-}
-
-func report(devices []Device, human bool) ([]byte, error) {
-	var b bytes.Buffer
-	b.WriteString(`{"blockdevices":`)
-	if err := writeNodes(&b, Tree(devices), human); err != nil {
-		return nil, fmt.Errorf("printing devices: %w", err)
-	}
-	b.WriteByte('}')
-	return b.Bytes(), nil
-}
-
-func writeNodes(b *bytes.Buffer, nodes []Node, human bool) error {
-	b.WriteByte('[')
-	for i, n := range nodes {
-		if i > 0 {
-			b.WriteByte(',')
-		}
-		if err := writeNode(b, n, human); err != nil {
+	for _, f := range o {
+		if err := errors.Join(enc.WriteToken(jsontext.String(f.key)), jsonv2.MarshalEncode(enc, f.value)); err != nil {
 			return err
 		}
 	}
-	b.WriteByte(']')
-	return nil
-}
-
-// writeNode writes a JSON object with its keys in a fixed order, for readability.
-func writeNode(b *bytes.Buffer, n Node, human bool) error {
-	for i, f := range fields(n, human) {
-		b.WriteByte("{,"[min(i, 1)])
-		key, err := json.Marshal(f.key)
-		if err != nil {
-			return err
-		}
-		value, err := json.Marshal(f.value)
-		if err != nil {
-			return err
-		}
-		b.Write(key)
-		b.WriteByte(':')
-		b.Write(value)
-	}
-	if len(n.Children) > 0 {
-		b.WriteString(`,"children":`)
-		if err := writeNodes(b, n.Children, human); err != nil {
-			return err
-		}
-	}
-	b.WriteByte('}')
-	return nil
+	return enc.WriteToken(jsontext.EndObject)
 }
 
 type field struct {
@@ -88,7 +63,7 @@ type field struct {
 	value any
 }
 
-func fields(n Node, human bool) []field {
+func fields(n Node, human bool) orderedObject {
 	d := n.Device
 	size := func(v uint64) any {
 		if human {
@@ -107,7 +82,7 @@ func fields(n Node, human bool) []field {
 	if d.Type == TypePart {
 		start = number(d.Start)
 	}
-	return []field{
+	return orderedObject{
 		{"name", text(d.Name)}, {"kname", text(d.KName)}, {"path", text(d.Path)},
 		{"maj:min", d.MajMin()}, {"pkname", parent}, {"type", text(d.Type)},
 		{"size", size(d.Size)}, {"ro", d.ReadOnly}, {"rm", d.Removable}, {"rota", d.Rotational},
