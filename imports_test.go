@@ -159,6 +159,7 @@ func TestLinks(t *testing.T) {
 		{"hostagent/pki", raft + " engine/node", "certificates are issued without an engine"},
 		{"hostagent/rotation", libraries + " hostagent/pki", "the provider links it, and it handles no keys"},
 		{"hostagent/agentapi engine/api internal/shared/health internal/shared/textfile", libraries, "clients link the standard library only"},
+		{"engine/...", "hostagent/...", "an engine runs without a host agent"},
 		{"engine/console", raft + " engine/internal/endpoint/...", "the console knows only the API's types"},
 		{"engine/internal/endpoint/...", raft, "the HTTP API reaches a server through its Backend"},
 		{"engine/internal/features/session engine/internal/features/catalog engine/internal/features/resolver engine/internal/features/setup engine/internal/features/backups engine/internal/base/feature", raft + " engine/internal/consensus/replica",

@@ -11,7 +11,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/optiondoc"
 )
 
@@ -23,7 +23,7 @@ const (
 	ofAgent
 )
 
-// An engineOption is a field of agentapi.Options that has a value, and not further fields.
+// An engineOption is a field of options.Options that has a value, and not further fields.
 type engineOption struct {
 	path   string
 	reader reader
@@ -40,7 +40,7 @@ func optionsOn(page, name string, of reader) generatedPart {
 
 		var b strings.Builder
 		b.WriteString("| option | meaning |\n|---|---|\n")
-		for _, o := range optionsIn(reflect.TypeFor[agentapi.Options](), "", ofEngine) {
+		for _, o := range optionsIn(reflect.TypeFor[options.Options](), "", ofEngine) {
 			if o.reader == of && !slices.Contains(handwritten, o.path) {
 				fmt.Fprintf(&b, "| `%s` | %s |\n", o.path, optiondoc.Describe(o.tag))
 			}

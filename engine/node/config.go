@@ -25,7 +25,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/remotedc"
 )
@@ -166,8 +165,8 @@ type Config struct {
 	AbortRepair <-chan struct{}
 
 	// Options holds the engine options that have no field above; the others are ignored here. A new option needs no
-	// field in Config. agentapi.OptionDefault returns the default of one that is unset.
-	Options agentapi.Options
+	// field in Config. options.Default returns the default of one that is unset.
+	Options options.Options
 
 	// Logger receives the node's log; nil discards it.
 	Logger hclog.Logger

@@ -3,7 +3,12 @@
 
 package options
 
-import "strings"
+import (
+	"net/netip"
+	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
 
 // ConsulAgent is the Consul agent on the machine of a client node. With only DataDir, the node imports the state of a stopped
 // agent once. With an address, it stands in front of the running agent until the move is finalized.
@@ -29,4 +34,30 @@ func (a ConsulAgent) Dialable() ConsulAgent {
 		}
 	}
 	return a
+}
+
+// isAgentAddress accepts only IPv4, because a node needs a second loopback address to bypass the redirect.
+func isAgentAddress(v string) bool {
+	address, err := netip.ParseAddrPort(v)
+	return err == nil && address.Addr().Is4() && !address.Addr().IsMulticast() && address.Port() != 0
+}
+
+// checkConsulAgent checks the rules that involve several keys of consul_agent.
+func checkConsulAgent(a ConsulAgent) *problem.Cause {
+	switch {
+	case a == ConsulAgent{}:
+	case a.DataDir == "":
+		return bad("consul_agent.data_dir", "", "it is required", "Specify the data_dir of Consul's agent, which has the tokens of its services.")
+	case a.DNSAddress != "" && !a.Running():
+		return bad("consul_agent.dns_address", a.DNSAddress, "the agent's API has no address", "Also set http_address or https_address.")
+	case a.HTTPAddress != "" && a.HTTPAddress == a.HTTPSAddress:
+		return bad("consul_agent.https_address", a.HTTPSAddress, "the same as http_address", "Specify the agent's ports.https, or omit it.")
+	case a.DNSAddress != "" && (a.DNSAddress == a.HTTPAddress || a.DNSAddress == a.HTTPSAddress):
+		return bad("consul_agent.dns_address", a.DNSAddress, "the same as the address of the API", "Specify the agent's ports.dns, or omit it.")
+	case a.CertFile != "" && a.KeyFile == "":
+		return bad("consul_agent.cert_file", a.CertFile, "key_file is not set", "Set both, or neither.")
+	case a.CertFile == "" && a.KeyFile != "":
+		return bad("consul_agent.key_file", a.KeyFile, "cert_file is not set", "Set both, or neither.")
+	}
+	return nil
 }

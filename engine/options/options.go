@@ -4,8 +4,10 @@
 // Package options defines the engine options that users set. Each has a single type that is used from the Terraform
 // configuration, through the node's spec and the engine's configuration file, to node.Config.
 //
-// Each type fills in its own defaults (WithDefaults) and has a single validation (Validate), which Terraform's plan,
-// the host agent and the engine all run. A field has the same name in JSON, HCL and Terraform.
+// Options holds those that a cluster declares for all of its nodes. Its tags give their defaults and rules, which
+// Options.Problems checks. The types for storage, backups and leader placement fill in their own defaults (WithDefaults)
+// and have their own validation (Validate). Terraform's plan, the host agent and the engine all run the same checks. A
+// field has the same name in JSON, HCL and Terraform.
 //
 // A new field must be omitted from JSON while it is unset (omitempty), for two reasons. The previous release rejects unknown
 // fields. And the hash of the configuration, from which an agent decides whether to restart its engine, must not

@@ -15,7 +15,7 @@ const (
 	PlacementOff  = "off"
 )
 
-// LeaderPlacement configures automatic leadership transfers. Package agentapi describes its tags.
+// LeaderPlacement configures automatic leadership transfers. Options describes its tags.
 type LeaderPlacement struct {
 	Mode              string `json:"mode,omitempty" tfsdk:"mode" default:"auto" oneof:"auto off" doc:"'auto' moves leadership to the voter with the lowest quorum latency, and away from a leader that has become slow."`
 	PreferredLocality string `json:"preferred_locality,omitempty" tfsdk:"preferred_locality" is:"locality" doc:"Voters whose 'locality' has all of these 'KEY=VALUE' pairs, such as 'region=us-east4', lead unless they are unhealthy or have become slow."`

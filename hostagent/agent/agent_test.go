@@ -22,6 +22,7 @@ import (
 	"github.com/hashicorp/consul/sdk/freeport"
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agent"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
@@ -291,7 +292,7 @@ func TestSpecChanges(t *testing.T) {
 		{name: "buffering of the log", change: func(s *agentapi.Spec) { s.Log.Buffering = new(agentapi.DefaultBuffering) },
 			hot: []string{"log.buffering.flush_trigger_size", "log.buffering.max_buffer_size", "log.buffering.max_staleness"}},
 		{name: "rules of leaving", change: func(s *agentapi.Spec) { s.ServerRules.LeaveOnTerminate = true }, hot: []string{"server.leave_on_terminate"}},
-		{name: "request rates", change: func(s *agentapi.Spec) { s.Limits.RequestLimits.Mode = agentapi.PermissiveMode }, hot: []string{"limits.request_limits.mode"}},
+		{name: "request rates", change: func(s *agentapi.Spec) { s.Limits.RequestLimits.Mode = options.PermissiveMode }, hot: []string{"limits.request_limits.mode"}},
 		{name: "segment size", change: func(s *agentapi.Spec) { s.RaftLogStore.WAL.SegmentSizeMB = 32 }, restarts: []string{"raft_logstore.wal.segment_size_mb"}},
 		{name: "backend", change: func(s *agentapi.Spec) { s.RaftLogStore.Backend = "boltdb" }, restarts: []string{"raft_logstore.backend"}},
 		{name: "a port, and a log level", change: func(s *agentapi.Spec) { s.Ports.HTTP, s.Log.Level = s.Ports.HTTP+1, "warn" }, restarts: []string{"ports.http"}, hot: []string{"log.level"}},

@@ -12,7 +12,7 @@ import (
 
 func TestOmittedValuesGetTheirDefaults(t *testing.T) {
 	given := &agentapi.Spec{Stores: make([]agentapi.StoreSpec, 1), SideDisk: &agentapi.SideDisk{}, Backup: &options.Backup{}}
-	if got := withDefaults(given); got.WALFailover.Mode != agentapi.SideDiskMode || got.Backup.RetainAge != "168h" {
+	if got := withDefaults(given); got.WALFailover.Mode != options.SideDisk || got.Backup.RetainAge != "168h" {
 		t.Errorf("the spec has %+v and %+v", got.WALFailover, got.Backup)
 	}
 }

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
@@ -60,7 +61,7 @@ func classify(changes []agentapi.Change, running *api.RunningConfig, own string,
 		}
 		// foreign is true if the value does not come from the agent's file. A file that precedes the agent's counts as
 		// the source only for attributes that the agent's file does not set.
-		foreign := !slices.Contains(running.Files, own) || source != own && (ok || c.To == agentapi.OptionDefault(c.Attribute))
+		foreign := !slices.Contains(running.Files, own) || source != own && (ok || c.To == options.Default(c.Attribute))
 		switch {
 		case foreign && len(dropIns) > 0:
 			d.overridden = append(d.overridden, agentapi.Override{Attribute: c.Attribute, Actual: c.From, Wanted: c.To, File: cmp.Or(source, dropIns[0])})

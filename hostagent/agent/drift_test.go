@@ -13,6 +13,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
@@ -45,7 +46,7 @@ func TestDrift(t *testing.T) {
 			a := newAgent(Options{Dir: t.TempDir()})
 			spec := machineSpec()
 			spec.Datacenter, spec.DefaultLocality, spec.GossipKeyVersion, a.mu.gossipKey = "east", "zone=a", "1", key
-			spec.WALFailover.Mode, spec.SideDisk = agentapi.SideDiskMode, &agentapi.SideDisk{Path: "/side"}
+			spec.WALFailover.Mode, spec.SideDisk = options.SideDisk, &agentapi.SideDisk{Path: "/side"}
 			text, err := json.Marshal(a.engineConfig(spec, storesRecord{}))
 			if err != nil || !strings.Contains(string(text), tc.edit[0]) {
 				t.Fatalf("%s, %v", text, err)
@@ -100,7 +101,7 @@ func TestDrift(t *testing.T) {
 
 func TestGossipKey(t *testing.T) {
 	const old, next = "X4SYOinf2pTAcAHRhpj7dA==", "AAAAAAAAAAAAAAAAAAAAAA=="
-	version := func(v string) *agentapi.Spec { return &agentapi.Spec{Options: agentapi.Options{GossipKeyVersion: v}} }
+	version := func(v string) *agentapi.Spec { return &agentapi.Spec{Options: options.Options{GossipKeyVersion: v}} }
 	for _, tc := range []struct {
 		version, sent, want string
 		dryRun, refused     bool

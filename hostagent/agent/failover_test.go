@@ -11,6 +11,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health/healthtest"
 )
@@ -70,7 +71,7 @@ func TestFailoverProblems(t *testing.T) {
 // A side directory on the store's own device is reported once per store, with the device's name.
 func TestSharedDevice(t *testing.T) {
 	spec := twoStores()
-	spec.Stores, spec.SideDisk, spec.WALFailover.Mode = spec.Stores[:1], &agentapi.SideDisk{Path: "/side"}, agentapi.SideDiskMode
+	spec.Stores, spec.SideDisk, spec.WALFailover.Mode = spec.Stores[:1], &agentapi.SideDisk{Path: "/side"}, options.SideDisk
 	st := &agentapi.Status{
 		Stores: []agentapi.StoreStatus{{Path: "/d1", Device: "/dev/sda1", MajMin: "8:1"}},
 		Side:   &agentapi.StoreStatus{Path: "/side", Device: "/dev/sda1", MajMin: "8:1"},

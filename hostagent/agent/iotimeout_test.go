@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
@@ -42,7 +43,7 @@ func TestIOTimeout(t *testing.T) {
 	if reported() {
 		t.Error("the timeout is reported without failover")
 	}
-	spec.WALFailover.Mode = agentapi.SideDiskMode
+	spec.WALFailover.Mode = options.SideDisk
 	if !reported() {
 		t.Error("the timeout is not reported")
 	}

@@ -16,6 +16,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
@@ -35,7 +36,7 @@ func machineSpec() *agentapi.Spec {
 			Wipe: &agentapi.DiskContent{Type: "ntfs", UUID: "u"}}}},
 		SideDisk: &agentapi.SideDisk{Path: "/srv/holdfast/side/store", Disk: &agentapi.Disk{
 			FileSystem: "xfs", Mount: "/srv/holdfast/side", MinSizeBytes: 25 << 30}},
-		WALFailover: agentapi.WALFailover{Mode: agentapi.SideDiskMode},
+		WALFailover: agentapi.WALFailover{Mode: options.SideDisk},
 	}).WithDefaults()
 }
 
@@ -397,7 +398,7 @@ func TestConvergenceDone(t *testing.T) {
 // Preview rejects what a PUT would reject, before an agent is installed.
 func TestPreviewChecksSteps(t *testing.T) {
 	spec := machineSpec()
-	spec.Stores, spec.SideDisk, spec.WALFailover = []agentapi.StoreSpec{{Path: filepath.Join(t.TempDir(), "data")}}, nil, agentapi.WALFailover{Mode: agentapi.DisabledMode}
+	spec.Stores, spec.SideDisk, spec.WALFailover = []agentapi.StoreSpec{{Path: filepath.Join(t.TempDir(), "data")}}, nil, agentapi.WALFailover{Mode: options.Disabled}
 	preview := func() error {
 		_, err := Preview(t.Context(), Options{Dir: t.TempDir(), Logger: hclog.NewNullLogger()}, spec)
 		return err

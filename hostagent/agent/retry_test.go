@@ -21,6 +21,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 )
@@ -71,7 +72,7 @@ func TestReload(t *testing.T) {
 		t.Fatal(err)
 	}
 	spec := machineSpec()
-	spec.SideDisk, spec.WALFailover = nil, agentapi.WALFailover{Mode: agentapi.DisabledMode}
+	spec.SideDisk, spec.WALFailover = nil, agentapi.WALFailover{Mode: options.Disabled}
 	spec.Stores = []agentapi.StoreSpec{{Path: filepath.Join(dir, "missing", "data")}}
 	if spec.Ports.HTTP, err = strconv.Atoi(port); err != nil {
 		t.Fatal(err)
@@ -195,7 +196,7 @@ func TestSideAlone(t *testing.T) {
 			if tc.known {
 				// A complete convergence records the stores that it created.
 				whole := *spec
-				whole.SideDisk, whole.WALFailover = nil, agentapi.WALFailover{Mode: agentapi.DisabledMode}
+				whole.SideDisk, whole.WALFailover = nil, agentapi.WALFailover{Mode: options.Disabled}
 				whole.Stores = []agentapi.StoreSpec{{Path: filepath.Join(dir, "data")}}
 				a.mu.spec = &whole
 				a.converge(true)

@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -47,12 +48,12 @@ func TestPreviousSide(t *testing.T) {
 			t.Errorf("%s: engine.json has %q, stores.json has %q; want %q and %q", when, got, sides, walFailover, recorded)
 		}
 	}
-	n.spec.WALFailover.Mode = agentapi.SideDiskMode
+	n.spec.WALFailover.Mode = options.SideDisk
 	n.put(n.spec)
 	first := n.running()
 	check("with a side", "path="+side, side)
 
-	n.put(n.changed(func(s *agentapi.Spec) { s.WALFailover.Mode = agentapi.DisabledMode }))
+	n.put(n.changed(func(s *agentapi.Spec) { s.WALFailover.Mode = options.Disabled }))
 	check("taken away", "disabled,prev_path="+side, side)
 	n.stop()
 	n.start()
@@ -89,14 +90,14 @@ func TestAmongStores(t *testing.T) {
 	n := newNode(t)
 	n.start()
 	n.spec.Stores = append(n.spec.Stores, agentapi.StoreSpec{Path: filepath.Join(n.dir, "data2"), Attrs: []string{"slow"}})
-	n.spec.WALFailover.Mode = agentapi.AmongStoresMode
+	n.spec.WALFailover.Mode = options.AmongStores
 	n.put(n.spec)
 	st := n.until("the engine runs, and its logs are seen", func(st agentapi.Status) bool {
 		return st.Engine.State == agentapi.EngineRunning && st.Stores[0].Backend != "" && st.Stores[1].Backend != ""
 	})
 	for i, want := range []string{"default", "p2"} {
 		s := st.Engine.Stores.Stores[i]
-		if len(s.Partitions) != 1 || s.Partitions[0].Name != want || s.Failover.Mode != agentapi.AmongStoresMode {
+		if len(s.Partitions) != 1 || s.Partitions[0].Name != want || s.Failover.Mode != options.AmongStores {
 			t.Errorf("store %d: %+v", i, s)
 		}
 		if own := st.Stores[i]; own.ID == "" || own.ID != s.ID || own.Backend != s.EffectiveBackend {
@@ -112,7 +113,7 @@ func TestAmongStores(t *testing.T) {
 		t.Fatal(err)
 	}
 
-	n.put(n.changed(func(s *agentapi.Spec) { s.WALFailover.Mode = agentapi.DisabledMode }))
+	n.put(n.changed(func(s *agentapi.Spec) { s.WALFailover.Mode = options.Disabled }))
 	if got, recorded := n.sides(); got != "disabled" || len(recorded) > 0 {
 		t.Errorf("engine.json has %q, stores.json has %q", got, recorded)
 	}

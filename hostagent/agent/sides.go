@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/iotimeout"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
@@ -76,7 +77,7 @@ func (r storesRecord) previous(spec *agentapi.Spec) []units.Previous {
 
 // ownSides returns the spec's side directories that are not stores.
 func ownSides(spec *agentapi.Spec) []string {
-	if spec.WALFailover.Mode == agentapi.AmongStoresMode {
+	if spec.WALFailover.Mode == options.AmongStores {
 		return nil
 	}
 	return spec.Sides()

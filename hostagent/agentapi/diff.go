@@ -11,7 +11,12 @@ import (
 	"maps"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lifecycle"
 )
+
+var optionLifecycles = lifecycle.Of[options.Options]()
 
 // Diff returns the changes between two specs, sorted by attribute. Servers and steps are compared by name, and other
 // lists by position. Reordered steps are reported as a change of "provision". The values of steps appear as Hidden. A
@@ -43,7 +48,7 @@ func Compare(from, to map[string]string, node string) []Change {
 	maps.Copy(names, to)
 	var changes []Change
 	for attr := range names {
-		c := Change{Attribute: attr, From: cmp.Or(from[attr], OptionDefault(attr)), To: cmp.Or(to[attr], OptionDefault(attr))}
+		c := Change{Attribute: attr, From: cmp.Or(from[attr], options.Default(attr)), To: cmp.Or(to[attr], options.Default(attr))}
 		if c.From == c.To {
 			continue
 		}

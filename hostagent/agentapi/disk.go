@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 // Disk is a disk that the agent finds among the node's devices, formats if it is blank, and mounts. A disk that is not
@@ -77,7 +79,7 @@ func (s *Spec) checkDisks() *Error {
 		switch {
 		case !slices.Contains(FileSystems, d.FileSystem):
 			return oneOf(field+".filesystem", d.FileSystem, FileSystems)
-		case !cleanPath(d.Mount):
+		case !options.IsCleanPath(d.Mount):
 			return bad(field+".mount", d.Mount, "not a clean absolute path", "Use an absolute path.")
 		case !within(path, d.Mount):
 			return bad(field+".mount", d.Mount, "the directory "+path+" is not inside it", "Mount the disk at a parent directory.")

@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 func goodSpec() *Spec {
@@ -151,11 +153,11 @@ func TestSides(t *testing.T) {
 		of     []string
 		all    []string
 	}{
-		{DisabledMode, three, []string{"", "", ""}, []string{}},
-		{SideDiskMode, three[:1], []string{"/side"}, []string{"/side"}},
-		{AmongStoresMode, three, []string{"/d/2", "/d/3", "/d/1"}, []string{"/d/1", "/d/2", "/d/3"}},
-		{AmongStoresMode, three[:2], []string{"/d/2", "/d/1"}, []string{"/d/1", "/d/2"}},
-		{AmongStoresMode, three[:1], []string{""}, []string{}}, // refused by Validate
+		{options.Disabled, three, []string{"", "", ""}, []string{}},
+		{options.SideDisk, three[:1], []string{"/side"}, []string{"/side"}},
+		{options.AmongStores, three, []string{"/d/2", "/d/3", "/d/1"}, []string{"/d/1", "/d/2", "/d/3"}},
+		{options.AmongStores, three[:2], []string{"/d/2", "/d/1"}, []string{"/d/1", "/d/2"}},
+		{options.AmongStores, three[:1], []string{""}, []string{}}, // refused by Validate
 	} {
 		s := goodSpec()
 		s.WALFailover.Mode, s.Stores = tc.mode, tc.stores

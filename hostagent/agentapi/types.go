@@ -29,13 +29,13 @@ type Spec struct {
 	// Servers lists all servers of the cluster by name, including this node if it is a server.
 	Servers []Server `json:"servers"`
 	// Clients lists the cluster's client nodes. If this node is among them, it has no stores and no side disk.
-	Clients      []ClientNode `json:"clients,omitempty"`
-	Stores       []StoreSpec  `json:"stores"`
-	SideDisk     *SideDisk    `json:"side_disk,omitempty"`
-	RaftLogStore RaftLogStore `json:"raft_logstore"`
-	WALFailover  WALFailover  `json:"wal_failover"`
-	Log          Log          `json:"log"`
-	ServerRules  ServerRules  `json:"server"`
+	Clients      []ClientNode         `json:"clients,omitempty"`
+	Stores       []StoreSpec          `json:"stores"`
+	SideDisk     *SideDisk            `json:"side_disk,omitempty"`
+	RaftLogStore options.RaftLogStore `json:"raft_logstore"`
+	WALFailover  WALFailover          `json:"wal_failover"`
+	Log          Log                  `json:"log"`
+	ServerRules  ServerRules          `json:"server"`
 	// Backup, if set, enables scheduled backups.
 	Backup *options.Backup `json:"backup,omitempty"`
 	// TLS, if set, gives the engine certificates from the cluster's CA, which the node must hold (see PKI). It is
@@ -50,7 +50,7 @@ type Spec struct {
 	// previous one.
 	DefaultLocality string `json:"default_locality,omitempty"`
 
-	Options
+	options.Options
 
 	// The remaining fields are instructions for a single PUT. They are not part of the node's desired state, and Diff
 	// ignores them.
@@ -131,14 +131,6 @@ type SideDisk struct {
 	Disk   *Disk  `json:"disk,omitempty"`
 }
 
-// RaftLogStore and its parts are Consul's raft_logstore block. Changes need a restart.
-type (
-	RaftLogStore = options.RaftLogStore
-	Verification = options.Verification
-	BoltDB       = options.BoltDB
-	WAL          = options.WAL
-)
-
 // WALFailover is the failover mode: side-disk | among-stores | disabled.
 type WALFailover struct {
 	Mode string `json:"mode"`
@@ -173,9 +165,9 @@ func (p *Paths) UnmarshalJSON(b []byte) error {
 // around after the last. It returns "" if the log does not fail over.
 func (s *Spec) SideOf(i int) string {
 	switch {
-	case s.WALFailover.Mode == SideDiskMode && s.SideDisk != nil:
+	case s.WALFailover.Mode == options.SideDisk && s.SideDisk != nil:
 		return s.SideDisk.Path
-	case s.WALFailover.Mode == AmongStoresMode && len(s.Stores) > 1:
+	case s.WALFailover.Mode == options.AmongStores && len(s.Stores) > 1:
 		return s.Stores[(i+1)%len(s.Stores)].Path
 	}
 	return ""

@@ -4,11 +4,9 @@
 package agentapi
 
 import (
-	"errors"
 	"fmt"
 	"net"
 	"net/netip"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strconv"
@@ -16,28 +14,15 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/bytesize"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 )
 
 // SpecVersion is the version of the spec's format that this package knows.
 const SpecVersion = 1
 
-// The modes of wal_failover.
-const (
-	SideDiskMode    = options.SideDisk
-	AmongStoresMode = options.AmongStores
-	DisabledMode    = options.Disabled
-)
-
-// Allowed values of the enumerated fields.
-var (
-	Backends  = options.Backends
-	Modes     = options.FailoverModes
-	LogLevels = []string{"trace", "debug", "info", "warn", "error"}
-)
-
-// DefaultInterval is the default of raft_logstore.verification.interval.
-const DefaultInterval = options.DefaultInterval
+// LogLevels are the allowed values of log.level.
+var LogLevels = []string{"trace", "debug", "info", "warn", "error"}
 
 // DefaultBuffering holds the defaults of log.buffering, which come from CockroachDB's guide to WAL failover.
 var DefaultBuffering = Buffering{MaxStaleness: "1s", FlushTriggerSize: "256KiB", MaxBufferSize: "50MiB"}
@@ -53,7 +38,7 @@ func (s *Spec) WithDefaults() *Spec {
 		setDefault(&d.Ports.HTTPS, 8501)
 	}
 	d.RaftLogStore = d.RaftLogStore.WithDefaults()
-	setDefault(&d.WALFailover.Mode, DisabledMode)
+	setDefault(&d.WALFailover.Mode, options.Disabled)
 	setDefault(&d.Log.Level, "info")
 	if d.Log.Buffering != nil {
 		b := *d.Log.Buffering
@@ -65,7 +50,7 @@ func (s *Spec) WithDefaults() *Spec {
 	if d.Backup != nil {
 		d.Backup = new(d.Backup.WithDefaults())
 	}
-	d.Options = d.canonical()
+	d.Options = d.Canonical()
 	return &d
 }
 
@@ -110,10 +95,8 @@ func (s *Spec) ValidateSecured() error {
 	return nil
 }
 
-const refusedSpec = "the node spec is refused"
-
 func bad(field string, value any, why, next string) *Error {
-	return &Error{What: refusedSpec, Why: fmt.Sprintf("%s = %q: %s", field, fmt.Sprint(value), why), Next: next, Field: field}
+	return &Error{What: options.RefusedSpec, Why: fmt.Sprintf("%s = %q: %s", field, fmt.Sprint(value), why), Next: next, Field: field}
 }
 
 func (s *Spec) checkIdentity() *Error {
@@ -169,30 +152,12 @@ func (s *Spec) checkAddresses() *Error {
 	return nil
 }
 
-// hostRE is a DNS name.
-var hostRE = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?(\.[a-zA-Z0-9]([a-zA-Z0-9-]*[a-zA-Z0-9])?)*$`)
-
-var errHost = errors.New("neither an address nor a DNS name")
-
-// CheckHost returns an error if host cannot be used in a certificate. The error's text completes the sentence "host is
-// …".
-func CheckHost(host string) error {
-	if ip, err := netip.ParseAddr(host); err == nil && ip.Zone() == "" {
-		return nil
-	}
-	// A name of only digits and dots is a mistyped address, because no top-level domain is numeric.
-	if len(host) > 253 || !hostRE.MatchString(host) || strings.Trim(host, "0123456789.") == "" {
-		return errHost
-	}
-	return nil
-}
-
 // CheckHTTPHost returns an error if host is not a valid entry of http_hosts.
 func CheckHTTPHost(host string) error {
 	if host == "*" {
 		return nil
 	}
-	return CheckHost(host)
+	return options.CheckHost(host)
 }
 
 func (s *Spec) checkHosts() *Error {
@@ -205,7 +170,7 @@ func (s *Spec) checkHosts() *Error {
 		return nil
 	}
 	for _, h := range s.TLS.Hosts {
-		if err := CheckHost(h); err != nil {
+		if err := options.CheckHost(h); err != nil {
 			return bad("tls.hosts", h, err.Error(), "Specify the name or address that clients use, such as db1.example.com or 10.0.0.1.")
 		}
 	}
@@ -284,10 +249,10 @@ func (s *Spec) checkStores() *Error {
 	type dir struct{ field, path string }
 	var dirs []dir
 	check := func(field, path, device string) *Error {
-		if !cleanPath(path) {
+		if !options.IsCleanPath(path) {
 			return bad(field+".path", path, "not a clean absolute path", "Use an absolute path without . or .. elements or a trailing slash.")
 		}
-		if device != "" && !cleanPath(device) {
+		if device != "" && !options.IsCleanPath(device) {
 			return bad(field+".device", device, "not an absolute path", "Specify the device by its path in /dev.")
 		}
 		for _, d := range dirs {
@@ -321,10 +286,6 @@ func (s *Spec) checkStores() *Error {
 	return nil
 }
 
-func cleanPath(p string) bool {
-	return filepath.IsAbs(p) && filepath.Clean(p) == p && p != "/" && !strings.ContainsRune(p, 0)
-}
-
 // within reports whether path lies inside dir.
 func within(path, dir string) bool { return strings.HasPrefix(path, dir+"/") }
 
@@ -347,11 +308,11 @@ func (s *Spec) checkBuffering() *Error {
 		return bad("log.buffering.max_staleness", b.MaxStaleness, "not a positive duration", "Use a duration such as 500ms or 1s.")
 	}
 	const next = "Use a number and a unit, such as 256KiB or 50MiB."
-	trigger, err := ParseSize(b.FlushTriggerSize)
+	trigger, err := bytesize.Parse(b.FlushTriggerSize)
 	if err != nil || trigger == 0 {
 		return bad("log.buffering.flush_trigger_size", b.FlushTriggerSize, "not a positive size", next)
 	}
-	size, err := ParseSize(b.MaxBufferSize)
+	size, err := bytesize.Parse(b.MaxBufferSize)
 	if err != nil || size == 0 {
 		return bad("log.buffering.max_buffer_size", b.MaxBufferSize, "not a positive size", next)
 	}
@@ -377,14 +338,14 @@ func (s *Spec) checkFailover() *Error {
 		return bad(e.Field, e.Value, e.Why, e.Next)
 	}
 	for _, p := range f.PrevPaths {
-		if !cleanPath(p) {
+		if !options.IsCleanPath(p) {
 			return bad("wal_failover.prev_path", p, "not a clean absolute path", "Use an absolute path.")
 		}
 		if strings.Contains(p, ",") {
 			return bad("wal_failover.prev_path", p, "it contains a comma, which separates paths", "Use a path without a comma.")
 		}
 	}
-	if f.Mode == SideDiskMode && strings.Contains(s.SideDisk.Path, ",") {
+	if f.Mode == options.SideDisk && strings.Contains(s.SideDisk.Path, ",") {
 		return bad("side_disk.path", s.SideDisk.Path, "it contains a comma, which separates paths", "Use a path without a comma.")
 	}
 	return nil

@@ -8,7 +8,7 @@ import (
 	"net"
 	"strconv"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 )
 
@@ -24,7 +24,7 @@ type Client struct {
 	// Advertise is the host:port at which other nodes reach this node.
 	Advertise string
 	// RequestLimits are the rates of this node. A spec has them only for servers.
-	RequestLimits agentapi.RequestLimits
+	RequestLimits options.RequestLimits
 	// Stay keeps the node a member of the cluster on SIGTERM.
 	Stay bool
 }

@@ -14,6 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -77,7 +78,7 @@ func TestConsulConfiguration(t *testing.T) {
 			{Name: "n3", Address: "127.0.9.3:8300", Voter: true},
 		},
 		Stores:       []agentapi.StoreSpec{{Path: "/var/lib/consul"}},
-		RaftLogStore: agentapi.RaftLogStore{Backend: "boltdb", Verification: agentapi.Verification{Enabled: true, Interval: "30s"}},
+		RaftLogStore: options.RaftLogStore{Backend: "boltdb", Verification: options.Verification{Enabled: true, Interval: "30s"}},
 		ServerRules:  agentapi.ServerRules{LeaveOnTerminate: true},
 	}).WithDefaults()
 	if diff := cmp.Diff(want, c.Spec); diff != "" {
@@ -176,7 +177,7 @@ func TestSpecThroughFile(t *testing.T) {
 		Servers:      []agentapi.Server{{Name: "a", Address: "127.0.1.1:8300", Voter: true}, {Name: "b", Address: "127.0.1.2:8300"}},
 		Stores:       []agentapi.StoreSpec{{Path: "/data/2", Attrs: []string{"ssd", "x"}}},
 		SideDisk:     &agentapi.SideDisk{Path: "/side"},
-		RaftLogStore: agentapi.RaftLogStore{DisableLogCache: true, BoltDB: agentapi.BoltDB{NoFreelistSync: true}},
+		RaftLogStore: options.RaftLogStore{DisableLogCache: true, BoltDB: options.BoltDB{NoFreelistSync: true}},
 		WALFailover:  agentapi.WALFailover{Mode: "side-disk", PrevPaths: agentapi.Paths{"/old", "/older"}},
 		ServerRules:  agentapi.ServerRules{SkipLeaveOnInterrupt: true, RejoinAfterLeave: true},
 	}).WithDefaults()

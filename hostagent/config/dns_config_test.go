@@ -8,11 +8,11 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 func TestDNSConfig(t *testing.T) {
-	want := agentapi.DNSConfig{AllowStale: new(false), NodeTTL: "0s", ServiceTTL: map[string]string{"*": "5s", "web": "1m"}, SOA: agentapi.DNSSOA{MinTTL: 7}}
+	want := options.DNSConfig{AllowStale: new(false), NodeTTL: "0s", ServiceTTL: map[string]string{"*": "5s", "web": "1m"}, SOA: options.DNSSOA{MinTTL: 7}}
 	for _, role := range []string{`data_dir = "/data"`, "server = false\nretry_join = [\"127.0.0.2\"]"} {
 		load := func(text string) (*Config, error) {
 			f, _ := decode(t, role+"\n"+text)

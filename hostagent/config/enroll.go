@@ -9,7 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
@@ -101,10 +101,10 @@ func (f *File) autoEncrypt(c *Config) error {
 		c.TLS.Enrollment = e
 		c.Gossip.AdvertiseReconnectTimeout = cmp.Or(c.Gossip.AdvertiseReconnectTimeout, enrolledReconnectTimeout)
 	case c.TLS != nil && c.Client == nil && a.AllowTLS != nil && *a.AllowTLS:
-		if problems := (agentapi.Options{AutoEncrypt: agentapi.AutoEncrypt{CertTTL: a.CertTTL}}).Problems(); len(problems) > 0 {
+		if problems := (options.Options{AutoEncrypt: options.AutoEncrypt{CertTTL: a.CertTTL}}).Problems(); len(problems) > 0 {
 			return f.withConfigKeys(problems[0])
 		}
-		c.TLS.Enrollment.TTL, _ = time.ParseDuration(cmp.Or(a.CertTTL, agentapi.OptionDefault("auto_encrypt.cert_ttl"))) // checked above
+		c.TLS.Enrollment.TTL, _ = time.ParseDuration(cmp.Or(a.CertTTL, options.Default("auto_encrypt.cert_ttl"))) // checked above
 		c.TLS.Enrollment.CAKeyFile = a.CAKeyFile
 		c.TLS.Enrollment.LikeConsul = f.Profile().Admits(profile.OpenEnrollment) && !f.StrictChecks
 	}

@@ -30,10 +30,10 @@ type File struct {
 	Ports         Ports     `json:"ports,omitzero"`
 	// Domain is the DNS domain.
 	Domain string `json:"domain,omitempty"`
-	// AltDomain, Recursors and DNSConfig are as in agentapi.Options.
-	AltDomain string             `json:"alt_domain,omitempty"`
-	Recursors []string           `json:"recursors,omitempty"`
-	DNSConfig agentapi.DNSConfig `json:"dns_config,omitzero"`
+	// AltDomain, Recursors and DNSConfig are as in options.Options.
+	AltDomain string            `json:"alt_domain,omitempty"`
+	Recursors []string          `json:"recursors,omitempty"`
+	DNSConfig options.DNSConfig `json:"dns_config,omitzero"`
 	// AcceptExposure is that of the Input.
 	AcceptExposure bool `json:"-"`
 	// StrictChecks makes a node that has AcceptExposure check the Host header and the roles of certificates nonetheless, and keep
@@ -86,8 +86,8 @@ type File struct {
 	RaftSnapshotInterval  string `json:"raft_snapshot_interval,omitempty"`
 	RaftTrailingLogs      int    `json:"raft_trailing_logs,omitempty"`
 
-	Performance Performance     `json:"performance,omitzero"`
-	Limits      agentapi.Limits `json:"limits,omitzero"`
+	Performance Performance    `json:"performance,omitzero"`
+	Limits      options.Limits `json:"limits,omitzero"`
 	// LoadBalancer adds listeners for a load balancer.
 	LoadBalancer LoadBalancer `json:"load_balancer,omitzero"`
 	// LeaderPlacement configures automatic leadership transfers.
@@ -143,7 +143,7 @@ type File struct {
 	PIDFile                 string            `json:"pid_file,omitempty"`
 
 	// Options holds the engine options that have no field above. Do not add a field for a new one; see options.go.
-	Options agentapi.Options `json:"-"`
+	Options options.Options `json:"-"`
 
 	// Defaults is the set of defaults that the keys were merged into.
 	Defaults Defaults `json:"-"`
@@ -221,10 +221,10 @@ type Store struct {
 
 // RaftLogStore and its parts are Consul's block raft_logstore.
 type (
-	RaftLogStore = agentapi.RaftLogStore
-	Verification = agentapi.Verification
-	BoltDB       = agentapi.BoltDB
-	WAL          = agentapi.WAL
+	RaftLogStore = options.RaftLogStore
+	Verification = options.Verification
+	BoltDB       = options.BoltDB
+	WAL          = options.WAL
 )
 
 // FromSpec converts a node spec to the file that the agent writes and the engine reads, so that both derive the same
@@ -285,7 +285,7 @@ func (f *File) MarshalJSON() ([]byte, error) {
 // FailoverString formats f as a value of the key wal_failover.
 func FailoverString(f agentapi.WALFailover, side *agentapi.SideDisk) string {
 	words := []string{f.Mode}
-	if f.Mode == agentapi.SideDiskMode && side != nil {
+	if f.Mode == options.SideDisk && side != nil {
 		words[0] = "path=" + side.Path
 	}
 	for _, p := range f.PrevPaths {

@@ -8,6 +8,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -73,8 +74,8 @@ func ParseFailover(value string) (agentapi.WALFailover, *agentapi.SideDisk, erro
 	words := strings.Split(value, ",")
 	switch key, path, _ := strings.Cut(words[0], "="); {
 	case key == "path" && path != "":
-		f.Mode, side = agentapi.SideDiskMode, &agentapi.SideDisk{Path: filepath.Clean(path)}
-	case words[0] == agentapi.DisabledMode, words[0] == agentapi.AmongStoresMode:
+		f.Mode, side = options.SideDisk, &agentapi.SideDisk{Path: filepath.Clean(path)}
+	case words[0] == options.Disabled, words[0] == options.AmongStores:
 		f.Mode = words[0]
 	default:
 		return fail("unknown value")

@@ -147,7 +147,7 @@ type keyTable struct {
 
 var table = newKeyTable()
 
-// newKeyTable combines the declared rows with the tags of File and agentapi.Options.
+// newKeyTable combines the declared rows with the tags of File and options.Options.
 func newKeyTable() *keyTable {
 	t := &keyTable{byName: map[string]*row{}, current: map[string]string{}}
 	for _, r := range declaredRows() {

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 func TestLimits(t *testing.T) {
@@ -18,16 +18,16 @@ func TestLimits(t *testing.T) {
 }`
 	for name, tc := range map[string]struct {
 		text    string
-		want    agentapi.Limits
+		want    options.Limits
 		message string // part of the error or of a warning
 	}{
-		"Consul's block": {text: server + consul, want: agentapi.Limits{HTTPMaxConnsPerClient: 200, RequestLimits: agentapi.RequestLimits{Mode: "enforcing", WriteRate: 500}}},
-		"client node":    {text: client + consul, want: agentapi.Limits{HTTPMaxConnsPerClient: 200}},
-		"sizes":          {text: server + `limits { memory = "1GiB" data_quota = "100MB" }`, want: agentapi.Limits{Memory: "1GiB", DataQuota: "100MB"}},
+		"Consul's block": {text: server + consul, want: options.Limits{HTTPMaxConnsPerClient: 200, RequestLimits: options.RequestLimits{Mode: "enforcing", WriteRate: 500}}},
+		"client node":    {text: client + consul, want: options.Limits{HTTPMaxConnsPerClient: 200}},
+		"sizes":          {text: server + `limits { memory = "1GiB" data_quota = "100MB" }`, want: options.Limits{Memory: "1GiB", DataQuota: "100MB"}},
 		"no unit":        {text: server + `limits { memory = 512 }`, message: "limits.memory"},
 		"bad timeout":    {text: client + `limits { http_body_timeout = "soon" }`, message: "limits.http_body_timeout"},
 		"no mode": {text: server + `limits { request_limits { read_rate = 5 } }`, message: "has no effect",
-			want: agentapi.Limits{RequestLimits: agentapi.RequestLimits{ReadRate: 5}}},
+			want: options.Limits{RequestLimits: options.RequestLimits{ReadRate: 5}}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			f, _ := decode(t, tc.text)
@@ -42,7 +42,7 @@ func TestLimits(t *testing.T) {
 				t.Errorf("got %+v with warnings %q, want %+v with %q", c.Limits, c.Warnings, tc.want, tc.message)
 			}
 			hash := c.Hash()
-			if c.Limits = (agentapi.Limits{}); c.Hash() == hash {
+			if c.Limits = (options.Limits{}); c.Hash() == hash {
 				t.Error("the limits are not part of the hash")
 			}
 		})

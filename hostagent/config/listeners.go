@@ -15,6 +15,7 @@ import (
 
 	"github.com/hashicorp/go-sockaddr/template"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/hostaddr"
 )
@@ -387,8 +388,8 @@ type LoadBalancer struct {
 
 // loadBalancer validates the block and copies it to c, whose listeners are set.
 func (f *File) loadBalancer(c *Config) error {
-	lb := agentapi.LoadBalancer{Address: f.LoadBalancer.Address, HealthPort: f.LoadBalancer.HealthPort}
-	if problems := (agentapi.Options{LoadBalancer: lb}).Problems(); len(problems) > 0 {
+	lb := options.LoadBalancer{Address: f.LoadBalancer.Address, HealthPort: f.LoadBalancer.HealthPort}
+	if problems := (options.Options{LoadBalancer: lb}).Problems(); len(problems) > 0 {
 		return f.withConfigKeys(problems[0])
 	}
 	ports := c.Ports
@@ -397,7 +398,7 @@ func (f *File) loadBalancer(c *Config) error {
 		_, port, _ := net.SplitHostPort(c.TLS.HTTPSAddress) // validated
 		ports.HTTPS, _ = strconv.Atoi(port)
 	}
-	if e := lb.Check(ports, c.TLS != nil); e != nil {
+	if e := agentapi.CheckBalancerPorts(lb, ports, c.TLS != nil); e != nil {
 		return f.withConfigKeys(e)
 	}
 	c.LoadBalancer = lb
@@ -406,15 +407,15 @@ func (f *File) loadBalancer(c *Config) error {
 
 // dnsOptions validates dns_config, recursors and alt_domain, and sets them in c. Consul accepts any name in the last two.
 func (f *File) dnsOptions(c *Config) error {
-	if problems := (agentapi.Options{DNSConfig: f.DNSConfig}).Problems(); len(problems) > 0 {
+	if problems := (options.Options{DNSConfig: f.DNSConfig}).Problems(); len(problems) > 0 {
 		return f.withConfigKeys(problems[0])
 	}
 	c.DNSConfig = f.DNSConfig
-	if !c.omitInvalid(agentapi.Options{AltDomain: f.AltDomain}) {
+	if !c.omitInvalid(options.Options{AltDomain: f.AltDomain}) {
 		c.AltDomain = f.AltDomain
 	}
 	for _, recursor := range f.Recursors {
-		if !c.omitInvalid(agentapi.Options{Recursors: []string{recursor}}) {
+		if !c.omitInvalid(options.Options{Recursors: []string{recursor}}) {
 			c.Recursors = append(c.Recursors, recursor)
 		}
 	}

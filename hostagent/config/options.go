@@ -11,16 +11,16 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lifecycle"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
-// This file derives configuration keys from agentapi.Options. Some options also have a field in File, which takes
+// This file derives configuration keys from options.Options. Some options also have a field in File, which takes
 // precedence. Every other option is plain: it passes through File.Options and Config.Options to node.Config.Options, and
 // is decoded, validated, hashed and reported without any code of its own.
 
-// An option is a field of agentapi.Options or of one of its blocks.
+// An option is a field of options.Options or of one of its blocks.
 type option struct {
 	key   string // its path, such as limits.memory
 	index []int  // for reflect.Value.FieldByIndex
@@ -29,7 +29,7 @@ type option struct {
 
 var (
 	// allOptions lists every option. A block comes before the keys in it.
-	allOptions = optionsOf(reflect.TypeFor[agentapi.Options](), "", nil)
+	allOptions = optionsOf(reflect.TypeFor[options.Options](), "", nil)
 	// plainOptions are the options that the engine reads and File has no field for.
 	plainOptions = slices.DeleteFunc(slices.Clone(allOptions), func(o option) bool {
 		return o.field.Tag.Get("on") == "agent" || slices.ContainsFunc(fileKeys, func(key string) bool {
@@ -38,7 +38,7 @@ var (
 	})
 	fileKeys = fieldKeys(reflect.TypeFor[File](), "")
 
-	optionLifecycles = lifecycle.Of[agentapi.Options]()
+	optionLifecycles = lifecycle.Of[options.Options]()
 )
 
 // fieldKeys returns the keys of a type's fields, nested under the given key.
@@ -78,7 +78,7 @@ func optionsOf(t reflect.Type, prefix string, index []int) (all []option) {
 }
 
 // copyPlainOptions copies the plain options, and leaves the destination's other options unchanged.
-func copyPlainOptions(to *agentapi.Options, from agentapi.Options) {
+func copyPlainOptions(to *options.Options, from options.Options) {
 	for _, o := range plainOptions {
 		reflect.ValueOf(to).Elem().FieldByIndex(o.index).Set(reflect.ValueOf(from).FieldByIndex(o.index))
 	}
@@ -108,7 +108,7 @@ func moveKey(to, from map[string]any, key string) {
 }
 
 // setOptions sets the keys of all options that the engine reads.
-func (f *File) setOptions(o agentapi.Options) {
+func (f *File) setOptions(o options.Options) {
 	if err := recode(f, o); err != nil {
 		panic(fmt.Sprintf("config: an option does not have the type of its key: %v", err)) // a test sets all options
 	}
@@ -116,7 +116,7 @@ func (f *File) setOptions(o agentapi.Options) {
 }
 
 // marshalWithOptions encodes keys, and adds the plain options that are set in o.
-func marshalWithOptions(keys any, o agentapi.Options) ([]byte, error) {
+func marshalWithOptions(keys any, o options.Options) ([]byte, error) {
 	if reflect.ValueOf(o).IsZero() {
 		return json.Marshal(keys) // keeps the order of the keys, so that an upgrade does not change the file
 	}
@@ -164,7 +164,7 @@ func (f *File) applyOptions(c *Config) error {
 }
 
 // omitInvalid reports whether options are invalid, and warns that they are ignored.
-func (c *Config) omitInvalid(o agentapi.Options) bool {
+func (c *Config) omitInvalid(o options.Options) bool {
 	problems := o.Problems()
 	for _, p := range problems {
 		c.Warnings = append(c.Warnings, p.Why+", so it is ignored")
@@ -177,34 +177,34 @@ func (c *Config) omitInvalid(o agentapi.Options) bool {
 // http_config.response_headers, with a warning. These keys only shape what a node emits, and Consul starts with most such values.
 func (c *Config) omitInvalidOptions() {
 	invalid := c.omitInvalid
-	if invalid(agentapi.Options{LogRotateDuration: c.LogRotateDuration}) {
+	if invalid(options.Options{LogRotateDuration: c.LogRotateDuration}) {
 		c.LogRotateDuration = ""
 	}
-	if invalid(agentapi.Options{CheckUpdateInterval: c.CheckUpdateInterval}) {
+	if invalid(options.Options{CheckUpdateInterval: c.CheckUpdateInterval}) {
 		c.CheckUpdateInterval = ""
 	}
 	t := &c.Telemetry
-	if invalid(agentapi.Options{Telemetry: agentapi.Telemetry{MetricsPrefix: t.MetricsPrefix}}) {
+	if invalid(options.Options{Telemetry: options.Telemetry{MetricsPrefix: t.MetricsPrefix}}) {
 		t.MetricsPrefix = ""
 	}
-	if invalid(agentapi.Options{Telemetry: agentapi.Telemetry{StatsdAddress: t.StatsdAddress}}) {
+	if invalid(options.Options{Telemetry: options.Telemetry{StatsdAddress: t.StatsdAddress}}) {
 		t.StatsdAddress = ""
 	}
-	if invalid(agentapi.Options{Telemetry: agentapi.Telemetry{StatsiteAddress: t.StatsiteAddress}}) {
+	if invalid(options.Options{Telemetry: options.Telemetry{StatsiteAddress: t.StatsiteAddress}}) {
 		t.StatsiteAddress = ""
 	}
-	if invalid(agentapi.Options{Telemetry: agentapi.Telemetry{DogstatsdAddr: t.DogstatsdAddr}}) {
+	if invalid(options.Options{Telemetry: options.Telemetry{DogstatsdAddr: t.DogstatsdAddr}}) {
 		t.DogstatsdAddr = ""
 	}
 	t.DogstatsdTags = slices.DeleteFunc(slices.Clone(t.DogstatsdTags), func(tag string) bool {
-		return invalid(agentapi.Options{Telemetry: agentapi.Telemetry{DogstatsdTags: []string{tag}}})
+		return invalid(options.Options{Telemetry: options.Telemetry{DogstatsdTags: []string{tag}}})
 	})
 	t.PrefixFilter = slices.DeleteFunc(slices.Clone(t.PrefixFilter), func(rule string) bool {
-		return invalid(agentapi.Options{Telemetry: agentapi.Telemetry{PrefixFilter: []string{rule}}})
+		return invalid(options.Options{Telemetry: options.Telemetry{PrefixFilter: []string{rule}}})
 	})
 	headers := maps.Clone(c.HTTPConfig.ResponseHeaders)
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
-		if invalid(agentapi.Options{HTTPConfig: agentapi.HTTPConfig{ResponseHeaders: map[string]string{name: headers[name]}}}) {
+		if invalid(options.Options{HTTPConfig: options.HTTPConfig{ResponseHeaders: map[string]string{name: headers[name]}}}) {
 			delete(headers, name)
 		}
 	}

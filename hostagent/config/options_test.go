@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -27,7 +28,7 @@ func TestPlainOptions(t *testing.T) {
 	})
 	table = newKeyTable()
 
-	want := agentapi.Options{GossipKeyVersion: "2", LoadBalancer: agentapi.LoadBalancer{HealthPort: 8502, DrainTime: "3s"}}
+	want := options.Options{GossipKeyVersion: "2", LoadBalancer: options.LoadBalancer{HealthPort: 8502, DrainTime: "3s"}}
 	written := &File{DataDir: "/data"}
 	written.setOptions(want)
 	text, err := json.Marshal(written)

@@ -4,7 +4,7 @@
 package config
 
 // declaredRows is the table of configuration keys; row describes its columns. The name and type of a key with a field come from
-// the tags of File and agentapi.Options, so such a key is listed here only if there is more to know about it.
+// the tags of File and options.Options, so such a key is listed here only if there is more to know about it.
 //
 // The addresses of stand-ins are reserved for documentation.
 func declaredRows() []row {

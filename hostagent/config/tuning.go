@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 // Times holds Consul's timing options. Zero values select the engine's defaults.
@@ -95,7 +95,7 @@ const largestValue = 1 << 20
 
 // limits validates the limits block and stores it in the spec.
 func (f *File) limits(c *Config) error {
-	o := agentapi.Options{Limits: f.Limits}
+	o := options.Options{Limits: f.Limits}
 	rates := &o.Limits.RequestLimits
 	for _, n := range []*int{&o.Limits.HTTPMaxConnsPerClient, &rates.ReadRate, &rates.WriteRate} {
 		*n = max(*n, 0) // in Consul, -1 means unlimited
@@ -119,10 +119,10 @@ func (f *File) limits(c *Config) error {
 	if problems := o.Problems(); len(problems) > 0 {
 		return f.withConfigKeys(problems[0])
 	}
-	if rates.Mode == "" && *rates != (agentapi.RequestLimits{}) {
+	if rates.Mode == "" && *rates != (options.RequestLimits{}) {
 		c.Warnings = append(c.Warnings, `limits.request_limits has no effect without mode = "enforcing" or "permissive"`)
 	}
-	if rates.Mode != agentapi.EnforcingMode && rates.Mode != agentapi.PermissiveMode {
+	if rates.Mode != options.EnforcingMode && rates.Mode != options.PermissiveMode {
 		for _, rate := range []string{"read_rate", "write_rate", "client_read_rate", "client_write_rate"} {
 			c.ignore(`its mode is neither "enforcing" nor "permissive"`, "limits.request_limits."+rate)
 		}
@@ -132,7 +132,7 @@ func (f *File) limits(c *Config) error {
 }
 
 // EffectiveLimits returns Limits with the request rates of a client node, which are not part of its spec or its Hash.
-func (c *Config) EffectiveLimits() agentapi.Limits {
+func (c *Config) EffectiveLimits() options.Limits {
 	l := c.Limits
 	if c.Client != nil {
 		l.RequestLimits = c.Client.RequestLimits

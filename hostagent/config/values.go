@@ -10,6 +10,7 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -41,7 +42,7 @@ func (f *File) Values() map[string]string {
 			delete(values, r.name)
 		}
 	}
-	values["wal_failover.mode"] = agentapi.DisabledMode
+	values["wal_failover.mode"] = options.Disabled
 	if failover, side, err := ParseFailover(f.WALFailover); err == nil && failover.Mode != "" { // Config reports the error
 		values["wal_failover.mode"] = failover.Mode
 		if side != nil {

@@ -12,7 +12,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 // A consulFile has what distinguishes log_file from a file group.
@@ -24,7 +24,7 @@ type consulFile struct {
 }
 
 // AddOptions applies Consul's keys, which must be valid: log_json, and log_file with those for its rotation.
-func (c *Config) AddOptions(o *agentapi.Options) (warnings []string, err error) {
+func (c *Config) AddOptions(o *options.Options) (warnings []string, err error) {
 	format := Text
 	if o.LogJSON != nil && *o.LogJSON {
 		format = JSON
@@ -37,7 +37,7 @@ func (c *Config) AddOptions(o *agentapi.Options) (warnings []string, err error) 
 	if err != nil {
 		return nil, err
 	}
-	period, err := time.ParseDuration(cmp.Or(o.LogRotateDuration, agentapi.OptionDefault("log_rotate_duration")))
+	period, err := time.ParseDuration(cmp.Or(o.LogRotateDuration, options.Default("log_rotate_duration")))
 	if err != nil {
 		return nil, err
 	}

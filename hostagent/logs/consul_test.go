@@ -16,12 +16,12 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
-func openWithOptions(t *testing.T, fsys vfs.FS, o agentapi.Options) *bench {
+func openWithOptions(t *testing.T, fsys vfs.FS, o options.Options) *bench {
 	t.Helper()
 	b, c := &bench{t: t, fs: fsys}, Default()
 	_, err := c.AddOptions(&o)
@@ -38,14 +38,14 @@ func openWithOptions(t *testing.T, fsys vfs.FS, o agentapi.Options) *bench {
 // Each case logs one line an hour from midnight, five times. The files of other programs stay.
 func TestLogFileRotation(t *testing.T) {
 	for name, tc := range map[string]struct {
-		options agentapi.Options
+		options options.Options
 		lines   []int // in each file, the oldest first
 	}{
-		"defaults":   {agentapi.Options{}, []int{5}},
-		"duration":   {agentapi.Options{LogRotateDuration: "2h"}, []int{2, 2, 1}},
-		"bytes":      {agentapi.Options{LogRotateBytes: 1}, []int{1, 1, 1, 1, 1}},
-		"two files":  {agentapi.Options{LogRotateBytes: 1, LogRotateMaxFiles: 2}, []int{1, 1, 1}},
-		"no archive": {agentapi.Options{LogRotateDuration: "3h", LogRotateMaxFiles: -1}, []int{2}},
+		"defaults":   {options.Options{}, []int{5}},
+		"duration":   {options.Options{LogRotateDuration: "2h"}, []int{2, 2, 1}},
+		"bytes":      {options.Options{LogRotateBytes: 1}, []int{1, 1, 1, 1, 1}},
+		"two files":  {options.Options{LogRotateBytes: 1, LogRotateMaxFiles: 2}, []int{1, 1, 1}},
+		"no archive": {options.Options{LogRotateDuration: "3h", LogRotateMaxFiles: -1}, []int{2}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			time.Sleep(10 * 365 * 24 * time.Hour) // names sort by time only while they have the same number of digits
@@ -85,7 +85,7 @@ func TestLogFileOfAnEarlierPeriodIsRotated(t *testing.T) {
 	if err := os.Chtimes(path, old, old); err != nil {
 		t.Fatal(err)
 	}
-	b := openWithOptions(t, vfs.OS{}, agentapi.Options{LogFile: path, LogJSON: new(true)})
+	b := openWithOptions(t, vfs.OS{}, options.Options{LogFile: path, LogJSON: new(true)})
 	b.log.Info("new")
 	b.close()
 	rotated, _ := filepath.Glob(filepath.Join(dir, "agent-*.txt"))
@@ -98,7 +98,7 @@ func TestLogFileOfAnEarlierPeriodIsRotated(t *testing.T) {
 func TestLogFileNeverBlocks(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		disk := vfstest.NewStall(vfstest.NewMem("/d"))
-		b := openWithOptions(t, disk, agentapi.Options{LogFile: "/d/a.log"})
+		b := openWithOptions(t, disk, options.Options{LogFile: "/d/a.log"})
 		defer b.close()
 		defer disk.Release()
 		disk.Hang(vfstest.Match{Kind: vfstest.Write, Name: "a.log"}, vfstest.Before)
@@ -112,7 +112,7 @@ func TestLogFileNeverBlocks(t *testing.T) {
 
 func TestUnwritableLogFileIsOnlyReported(t *testing.T) {
 	path := t.TempDir()
-	b := openWithOptions(t, vfs.OS{}, agentapi.Options{LogFile: path})
+	b := openWithOptions(t, vfs.OS{}, options.Options{LogFile: path})
 	b.flush()
 	if problems := b.logs.Problems(); len(problems) != 1 || !strings.Contains(problems[0].What, path) {
 		t.Errorf("the problems are %v", problems)
@@ -132,7 +132,7 @@ func TestUnwritableLogFileIsOnlyReported(t *testing.T) {
 }
 
 func TestLogFileKeepsTheLinesOfOtherWriters(t *testing.T) {
-	options := agentapi.Options{LogFile: filepath.Join(t.TempDir(), "a.log"), LogRotateDuration: "876000h"}
+	options := options.Options{LogFile: filepath.Join(t.TempDir(), "a.log"), LogRotateDuration: "876000h"}
 	for _, b := range []*bench{openWithOptions(t, vfs.OS{}, options), openWithOptions(t, vfs.OS{}, options)} {
 		b.log.Info("line")
 		b.close()
@@ -153,7 +153,7 @@ func TestLogFileMayBeAPipe(t *testing.T) {
 	if err := os.Symlink(fmt.Sprint("/dev/fd/", w.Fd()), link); err != nil {
 		t.Fatal(err)
 	}
-	b := openWithOptions(t, vfs.OS{}, agentapi.Options{LogFile: link, LogRotateBytes: 1, LogRotateDuration: "1ns"})
+	b := openWithOptions(t, vfs.OS{}, options.Options{LogFile: link, LogRotateBytes: 1, LogRotateDuration: "1ns"})
 	b.lines(0, 100)
 	b.close()
 	if err := w.Close(); err != nil {
@@ -170,7 +170,7 @@ func TestLogFileOfAFileGroup(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		warnings, err := c.AddOptions(&agentapi.Options{LogFile: "/d/holdfast.log"})
+		warnings, err := c.AddOptions(&options.Options{LogFile: "/d/holdfast.log"})
 		if err != nil || (len(warnings) == 1) != ignored || (len(c.Files) == 1) != ignored {
 			t.Errorf("%s: %d files, the warnings %q and the error %v", filter, len(c.Files), warnings, err)
 		}

@@ -11,6 +11,7 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -32,7 +33,7 @@ type sinkDocument struct {
 
 // Render returns the logs.yaml for log.buffering and log_sinks of a spec. Files are in dir. With buffering, the whole
 // log goes to a file, and standard error only gets warnings and errors, because it is not rotated while an engine runs.
-func Render(b *agentapi.Buffering, sinks []agentapi.LogSink, dir string) ([]byte, error) {
+func Render(b *agentapi.Buffering, sinks []options.LogSink, dir string) ([]byte, error) {
 	type buffering struct {
 		MaxStaleness     string `yaml:"max-staleness"`
 		FlushTriggerSize string `yaml:"flush-trigger-size"`
@@ -60,7 +61,7 @@ func Render(b *agentapi.Buffering, sinks []agentapi.LogSink, dir string) ([]byte
 	}
 	for _, s := range sinks {
 		kind := s.Type + "-servers"
-		if s.Type == agentapi.FileSink {
+		if s.Type == options.FileSink {
 			kind = "file-groups"
 		}
 		if doc.Sinks.Groups[kind] == nil {
@@ -97,19 +98,19 @@ func (c *Config) Values() map[string]string {
 	}
 	add(c.Stderr, "stderr")
 	for _, f := range c.Files {
-		add(f.Sink, agentapi.FileSink, "dir", f.Dir, "permissions", f.Permissions.String(),
+		add(f.Sink, options.FileSink, "dir", f.Dir, "permissions", f.Permissions.String(),
 			"max_file_size", strconv.FormatInt(f.MaxFileSize, 10), "max_group_size", strconv.FormatInt(f.MaxGroupSize, 10))
 	}
 	for _, s := range c.Syslog {
-		add(s.Sink, agentapi.SyslogSink, "net", s.Net, "address", s.Address, "facility", strconv.Itoa(s.Facility))
+		add(s.Sink, options.SyslogSink, "net", s.Net, "address", s.Address, "facility", strconv.Itoa(s.Facility))
 	}
 	for _, h := range c.HTTP {
 		if u, err := url.Parse(h.Address); err == nil {
-			add(h.Sink, agentapi.HTTPSink, "address", u.Scheme+"://"+u.Host, "timeout", h.Timeout.String())
+			add(h.Sink, options.HTTPSink, "address", u.Scheme+"://"+u.Host, "timeout", h.Timeout.String())
 		}
 	}
 	for _, f := range c.Fluent {
-		add(f.Sink, agentapi.FluentSink, "address", f.Address)
+		add(f.Sink, options.FluentSink, "address", f.Address)
 	}
 	return values
 }

@@ -10,14 +10,14 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
 // TestAuditSink checks that an audit sink gets audit lines at every level, and no others.
 func TestAuditSink(t *testing.T) {
 	dir := t.TempDir()
-	text, err := Render(nil, []agentapi.LogSink{
+	text, err := Render(nil, []options.LogSink{
 		{Name: "text", Type: "file", Channels: "audit"}, {Name: "json", Type: "file", Channels: "audit", Format: "json"}, {Name: "all", Type: "file"},
 	}, dir)
 	if err != nil {

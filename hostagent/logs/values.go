@@ -18,7 +18,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/bytesize"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -105,7 +105,7 @@ func boolean(field *bool) valueReader {
 // size reads a size in bytes, which must not be below least.
 func size(field *int64, least int64) valueReader {
 	return scalar(func(v string) (string, string) {
-		n, err := agentapi.ParseSize(v)
+		n, err := bytesize.Parse(v)
 		switch {
 		case err != nil:
 			return "not a size", "Use a number and a unit, such as 256KiB, 10MiB or 1GiB."

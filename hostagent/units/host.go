@@ -28,7 +28,7 @@ type Host struct {
 	// to DefaultLogConfig.
 	LogConfig string
 	Buffering *agentapi.Buffering
-	LogSinks  []agentapi.LogSink
+	LogSinks  []options.LogSink
 	// ObserverKeys are the SSH public keys of the read-only account, which is created with the first key.
 	ObserverKeys []string
 	// AgentLog is the agent's log file, which is rotated. If it is empty, the agent logs to the journal.

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 // A flagKind is how the values of a flag become that of its key.
@@ -125,10 +125,10 @@ func defineConsulFlags(flags *flag.FlagSet) map[string]any {
 	return tree
 }
 
-// optionsHelp lists the keys of agentapi.Options that the engine reads: first the plain ones, then one block per line.
+// optionsHelp lists the keys of options.Options that the engine reads: first the plain ones, then one block per line.
 func optionsHelp() string {
 	var plain, lines []string
-	for _, key := range optionKeys(reflect.TypeFor[agentapi.Options]()) {
+	for _, key := range optionKeys(reflect.TypeFor[options.Options]()) {
 		if strings.Contains(key, "{") {
 			lines = append(lines, wrapKeys(key))
 		} else {
@@ -157,7 +157,7 @@ func optionKeys(t reflect.Type) (keys []string) {
 
 // reloadableHelp lists the options that a reload applies.
 func reloadableHelp() string {
-	return wrapKeys(strings.Join(reloadableKeys(reflect.TypeFor[agentapi.Options](), ""), ", "))
+	return wrapKeys(strings.Join(reloadableKeys(reflect.TypeFor[options.Options](), ""), ", "))
 }
 
 // reloadableKeys returns the paths of the keys and whole blocks that the engine reloads.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/memlimit"
 )
@@ -33,11 +34,11 @@ func TestMemoryOf(t *testing.T) {
 }
 
 func TestLimitsOf(t *testing.T) {
-	block := agentapi.Limits{DataQuota: "1MiB", HTTPMaxConns: 20, HTTPMaxConnsPerClient: 10, HTTPBodyTimeout: "5s",
-		RequestLimits: agentapi.RequestLimits{ReadRate: 1, WriteRate: 2, ClientReadRate: 3, ClientWriteRate: 4}}
-	for _, mode := range []string{"", agentapi.PermissiveMode, agentapi.EnforcingMode} {
+	block := options.Limits{DataQuota: "1MiB", HTTPMaxConns: 20, HTTPMaxConnsPerClient: 10, HTTPBodyTimeout: "5s",
+		RequestLimits: options.RequestLimits{ReadRate: 1, WriteRate: 2, ClientReadRate: 3, ClientWriteRate: 4}}
+	for _, mode := range []string{"", options.PermissiveMode, options.EnforcingMode} {
 		block.RequestLimits.Mode = mode
-		want := node.Limits{Memory: 1 << 30, DataQuota: 1 << 20, MaxConns: 20, MaxConnsPerClient: 10, BodyTimeout: 5 * time.Second, Permissive: mode == agentapi.PermissiveMode}
+		want := node.Limits{Memory: 1 << 30, DataQuota: 1 << 20, MaxConns: 20, MaxConnsPerClient: 10, BodyTimeout: 5 * time.Second, Permissive: mode == options.PermissiveMode}
 		if mode != "" {
 			want.Read, want.Write = node.Rate{Total: 1, PerClient: 3}, node.Rate{Total: 2, PerClient: 4}
 		}

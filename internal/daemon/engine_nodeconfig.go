@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/memlimit"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/bytesize"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
@@ -159,7 +160,7 @@ const leastShare = 512 << 20
 // memoryOf returns the memory that an engine may use. Servers with loopback addresses are all on this machine, and each
 // has a copy of the data, so they divide its memory.
 func memoryOf(spec *agentapi.Spec, detected memlimit.Limit) memlimit.Limit {
-	if size, err := agentapi.ParseSize(spec.Limits.Memory); err == nil {
+	if size, err := bytesize.Parse(spec.Limits.Memory); err == nil {
 		return memlimit.Limit{Bytes: size, Source: configuredMemory}
 	}
 	var local int64
@@ -175,13 +176,13 @@ func memoryOf(spec *agentapi.Spec, detected memlimit.Limit) memlimit.Limit {
 }
 
 // limitsOf converts a validated limits block.
-func limitsOf(l agentapi.Limits, memory int64) node.Limits {
+func limitsOf(l options.Limits, memory int64) node.Limits {
 	out := node.Limits{Memory: memory, MaxConns: l.HTTPMaxConns, MaxConnsPerClient: l.HTTPMaxConnsPerClient}
-	out.DataQuota, _ = agentapi.ParseSize(l.DataQuota)         // 0 if it is omitted
+	out.DataQuota, _ = bytesize.Parse(l.DataQuota)             // 0 if it is omitted
 	out.BodyTimeout, _ = time.ParseDuration(l.HTTPBodyTimeout) // likewise
-	if r := l.RequestLimits; r.Mode == agentapi.EnforcingMode || r.Mode == agentapi.PermissiveMode {
+	if r := l.RequestLimits; r.Mode == options.EnforcingMode || r.Mode == options.PermissiveMode {
 		out.Read, out.Write = node.Rate{Total: r.ReadRate, PerClient: r.ClientReadRate}, node.Rate{Total: r.WriteRate, PerClient: r.ClientWriteRate}
-		out.Permissive = r.Mode == agentapi.PermissiveMode
+		out.Permissive = r.Mode == options.PermissiveMode
 	}
 	return out.WithDefaults()
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 )
@@ -58,7 +59,7 @@ func TestHelpListsOptions(t *testing.T) {
 			}
 		}
 	}
-	check(reflect.TypeFor[agentapi.Options]())
+	check(reflect.TypeFor[options.Options]())
 }
 
 func TestHelpListsReloadableOptions(t *testing.T) {

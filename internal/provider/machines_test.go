@@ -26,6 +26,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-testing/terraform"
 	"github.com/hashicorp/terraform-plugin-testing/tfjsonpath"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
@@ -652,7 +653,7 @@ func TestAccExampleSSH(t *testing.T) {
 			},
 			Check: func(*terraform.State) error {
 				f.with("a", func(m *machine) {
-					if m.spec.Stores[0].Disk.Match.Serial != "S1" || m.spec.SideDisk.Disk.Match.Serial != "S2" || m.spec.WALFailover.Mode != agentapi.SideDiskMode {
+					if m.spec.Stores[0].Disk.Match.Serial != "S1" || m.spec.SideDisk.Disk.Match.Serial != "S2" || m.spec.WALFailover.Mode != options.SideDisk {
 						t.Errorf("the spec of a: %+v", m.spec)
 					}
 				})

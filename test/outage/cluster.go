@@ -20,6 +20,7 @@ import (
 	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
@@ -51,7 +52,7 @@ func (c *cluster) each(f func(*machine) error) error {
 	return errors.Join(errs...)
 }
 
-func (c *cluster) create(ctx context.Context, o options) error {
+func (c *cluster) create(ctx context.Context, o settings) error {
 	program, err := os.ReadFile(o.binary)
 	if err != nil {
 		return fmt.Errorf("%w: run make build, or set -binary", err)
@@ -82,7 +83,7 @@ func (c *cluster) create(ctx context.Context, o options) error {
 			Version: 1, Cluster: id, Node: n.name, BindAddress: n.ip, Servers: members, New: true, TLS: &agentapi.TLS{},
 			Stores:      []agentapi.StoreSpec{{Path: filepath.Join(n.data.Dir, "store")}},
 			SideDisk:    &agentapi.SideDisk{Path: filepath.Join(n.side.Dir, "store")},
-			WALFailover: agentapi.WALFailover{Mode: agentapi.SideDiskMode},
+			WALFailover: agentapi.WALFailover{Mode: options.SideDisk},
 			Log:         agentapi.Log{Buffering: &agentapi.Buffering{}},
 		}, nil)
 		return err

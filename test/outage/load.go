@@ -82,7 +82,7 @@ type load struct {
 	stop         func()        // waits for the writes in flight
 }
 
-func startLoad(ctx context.Context, c *cluster, o options) *load {
+func startLoad(ctx context.Context, c *cluster, o settings) *load {
 	writers := max(servers, int(time.Duration(o.rate)*writerInterval/time.Second))
 	l := &load{cluster: c, size: o.size, acknowledged: make([][keysPerWriter]uint64, writers)}
 	l.record(new(writes))

@@ -38,7 +38,7 @@ func (n *machine) socket() string  { return filepath.Join(n.dir, "agent.sock") }
 func (n *machine) nodeDir() string { return filepath.Join(n.boot.Dir, "node") }
 
 // install creates the disks, and the files of the boot disk.
-func (n *machine) install(o options, program []byte, hosts string) (err error) {
+func (n *machine) install(o settings, program []byte, hosts string) (err error) {
 	// A disk holds all writes with their framing, and a failback may need them twice.
 	size := 4<<30 + 3*int64(o.rate)*int64(o.size+256)*int64((o.warmUp+o.duration)/time.Second)
 	for name, disk := range map[string]**faultdisk.Disk{"boot": &n.boot, "data": &n.data, "side": &n.side} {

@@ -28,7 +28,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
 )
 
-type options struct {
+type settings struct {
 	binary, imageDir           string
 	warmUp, duration, powerCut time.Duration
 	logs                       bool
@@ -36,7 +36,7 @@ type options struct {
 }
 
 func main() {
-	var o options
+	var o settings
 	flag.StringVar(&o.binary, "binary", "bin/holdfast", "`path` of the program to measure")
 	flag.StringVar(&o.imageDir, "image-dir", "", "store the disks in this `directory` instead of in memory")
 	flag.DurationVar(&o.warmUp, "warm-up", 30*time.Second, "how long to write before the stall")
@@ -72,7 +72,7 @@ const recoveryTimeout = 15 * time.Minute
 const servingTimeout = 2 * time.Minute
 
 // run returns what it measured until any error. The result is nil if the stall did not start.
-func run(ctx context.Context, o options, progress io.Writer) (r *result, err error) {
+func run(ctx context.Context, o settings, progress io.Writer) (r *result, err error) {
 	if err := faultdisk.Available(); err != nil {
 		return nil, err
 	}

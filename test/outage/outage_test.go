@@ -36,7 +36,7 @@ func TestOutage(t *testing.T) {
 	const stall = 6 * time.Second // the resolver checks its files again after 5 s
 	for name, powerCut := range map[string]time.Duration{"failback": 0, "power cut": stall} {
 		t.Run(name, func(t *testing.T) {
-			r, err := run(t.Context(), options{binary: binary, warmUp: time.Second, duration: stall, powerCut: powerCut, rate: 100, size: 1024}, t.Output())
+			r, err := run(t.Context(), settings{binary: binary, warmUp: time.Second, duration: stall, powerCut: powerCut, rate: 100, size: 1024}, t.Output())
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
@@ -29,7 +30,7 @@ func nodeSpec(data string) *agentapi.Spec {
 			Match: agentapi.DiskMatch{Serial: data}, FileSystem: "xfs", Mount: "/srv/holdfast/data1"}}},
 		SideDisk: &agentapi.SideDisk{Path: "/srv/holdfast/side/store", Disk: &agentapi.Disk{
 			FileSystem: "ext4", Mount: "/srv/holdfast/side", MinSizeBytes: 2 * GiB}},
-		WALFailover: agentapi.WALFailover{Mode: agentapi.SideDiskMode},
+		WALFailover: agentapi.WALFailover{Mode: options.SideDisk},
 	}).WithDefaults()
 }
 

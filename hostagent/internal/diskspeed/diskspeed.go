@@ -21,6 +21,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/rate"
@@ -96,7 +97,7 @@ func (m *Meter) Status(spec *agentapi.Spec) (*agentapi.Rates, []agentapi.Problem
 		return nil, nil // the spec has not converged yet
 	}
 	rates := at.record.rates()
-	if rates.Enough || spec.WALFailover.Mode != agentapi.SideDiskMode {
+	if rates.Enough || spec.WALFailover.Mode != options.SideDisk {
 		return rates, nil
 	}
 	return rates, []agentapi.Problem{{What: "the side disk is slow", Why: rates.Verdict, At: rates.At, Beside: true,

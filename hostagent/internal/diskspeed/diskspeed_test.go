@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"golang.org/x/sys/unix"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -85,7 +86,7 @@ func TestSlowSide(t *testing.T) {
 	if rates == nil || rates.Enough || rates.Data[0].IOPS != 5000 || rates.Side.IOPS != 499 || len(problems) > 0 {
 		t.Errorf("disabled: %+v %+v", rates, problems)
 	}
-	spec.WALFailover.Mode = agentapi.SideDiskMode
+	spec.WALFailover.Mode = options.SideDisk
 	_, problems = meter.Status(spec)
 	if len(problems) != 1 || !strings.Contains(problems[0].Why, "499") || !strings.Contains(problems[0].Why, "5000") || problems[0].Next == "" {
 		t.Errorf("%+v", problems)

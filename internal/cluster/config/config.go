@@ -17,34 +17,34 @@ import (
 
 // Cluster is a complete configuration with defaults applied. Exactly one of Local, SSH and GCE is set.
 type Cluster struct {
-	agentapi.Options
+	options.Options
 
-	Name               string                `tfsdk:"name"`
-	Local              *Local                `tfsdk:"local"`
-	SSH                *SSH                  `tfsdk:"ssh"`
-	GCE                *GCE                  `tfsdk:"gce"`
-	Nodes              map[string]Node       `tfsdk:"nodes"`
-	MovedToPool        []string              `tfsdk:"moved_to_pool"`
-	Ports              Ports                 `tfsdk:"ports"`
-	HTTPHosts          []string              `tfsdk:"http_hosts"`
-	Stores             []Store               `tfsdk:"stores"`
-	SideDisk           Disk                  `tfsdk:"side_disk"`
-	RaftLogStore       agentapi.RaftLogStore `tfsdk:"raft_logstore"`
-	WALFailover        Failover              `tfsdk:"wal_failover"`
-	Settings           map[string]string     `tfsdk:"settings"`
-	Backup             *Backup               `tfsdk:"backup"`
-	Log                Log                   `tfsdk:"log"`
-	Server             Server                `tfsdk:"server"`
-	TLS                *TLS                  `tfsdk:"tls"`
-	Provision          []steps.OnNode        `tfsdk:"provision"`
-	DeletionProtection bool                  `tfsdk:"deletion_protection"`
-	Binary             string                `tfsdk:"binary"`
-	BinaryVersion      string                `tfsdk:"binary_version"`
-	Rollout            *Rollout              `tfsdk:"rollout"`
-	RebootTrigger      string                `tfsdk:"reboot_trigger"`
-	RestoreFrom        string                `tfsdk:"restore_from"`
-	RestoreIdentity    string                `tfsdk:"restore_identity"`
-	RestoreKeepACLs    bool                  `tfsdk:"restore_keep_acls"`
+	Name               string               `tfsdk:"name"`
+	Local              *Local               `tfsdk:"local"`
+	SSH                *SSH                 `tfsdk:"ssh"`
+	GCE                *GCE                 `tfsdk:"gce"`
+	Nodes              map[string]Node      `tfsdk:"nodes"`
+	MovedToPool        []string             `tfsdk:"moved_to_pool"`
+	Ports              Ports                `tfsdk:"ports"`
+	HTTPHosts          []string             `tfsdk:"http_hosts"`
+	Stores             []Store              `tfsdk:"stores"`
+	SideDisk           Disk                 `tfsdk:"side_disk"`
+	RaftLogStore       options.RaftLogStore `tfsdk:"raft_logstore"`
+	WALFailover        Failover             `tfsdk:"wal_failover"`
+	Settings           map[string]string    `tfsdk:"settings"`
+	Backup             *Backup              `tfsdk:"backup"`
+	Log                Log                  `tfsdk:"log"`
+	Server             Server               `tfsdk:"server"`
+	TLS                *TLS                 `tfsdk:"tls"`
+	Provision          []steps.OnNode       `tfsdk:"provision"`
+	DeletionProtection bool                 `tfsdk:"deletion_protection"`
+	Binary             string               `tfsdk:"binary"`
+	BinaryVersion      string               `tfsdk:"binary_version"`
+	Rollout            *Rollout             `tfsdk:"rollout"`
+	RebootTrigger      string               `tfsdk:"reboot_trigger"`
+	RestoreFrom        string               `tfsdk:"restore_from"`
+	RestoreIdentity    string               `tfsdk:"restore_identity"`
+	RestoreKeepACLs    bool                 `tfsdk:"restore_keep_acls"`
 }
 
 // The parts of a configuration.
@@ -237,7 +237,7 @@ const HTTPSPort = 8501
 func New() Cluster {
 	c := Cluster{
 		Ports: Ports{Server: 8300, HTTP: 8500, HTTPS: new(int64(HTTPSPort))}, Stores: make([]Store, 1),
-		SideDisk: Disk{SizeGB: spec.MinSideDiskGB}, RaftLogStore: agentapi.RaftLogStore{}.WithDefaults(),
+		SideDisk: Disk{SizeGB: spec.MinSideDiskGB}, RaftLogStore: options.RaftLogStore{}.WithDefaults(),
 		Log: Log{Level: "info"}, Server: Server{SkipLeaveOnInterrupt: true, RejoinAfterLeave: true}, DeletionProtection: true,
 	}
 	c.Stores[0].SetDefaults()

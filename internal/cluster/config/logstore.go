@@ -3,7 +3,7 @@
 
 package config
 
-import "github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+import "github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 
 // LogStore holds a node's overrides of the cluster's raft_logstore. Nil fields are inherited.
 type LogStore struct {
@@ -29,7 +29,7 @@ type (
 )
 
 // Over returns s, the cluster's log store settings, with the node's overrides applied.
-func (o *LogStore) Over(s agentapi.RaftLogStore) agentapi.RaftLogStore {
+func (o *LogStore) Over(s options.RaftLogStore) options.RaftLogStore {
 	if o == nil {
 		return s
 	}
@@ -56,7 +56,7 @@ func set[T any](field, value *T) {
 
 // LogStoreOf is the inverse of [LogStore.Over]. It returns the overrides that turn base into s, or nil if the two are
 // equal.
-func LogStoreOf(s, base agentapi.RaftLogStore) *LogStore {
+func LogStoreOf(s, base options.RaftLogStore) *LogStore {
 	o := LogStore{
 		Backend:         nilIfEqual(s.Backend, base.Backend),
 		DisableLogCache: nilIfEqual(s.DisableLogCache, base.DisableLogCache),

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/bytesize"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -37,7 +38,7 @@ var rules = map[string]Rule{
 	"Document.stores":       NotEmpty,
 	"Document.http_hosts[]": Is("host", "Write the name that clients use, without scheme and port: kv.example.com.", agentapi.CheckHTTPHost),
 	"Local.directory":       absolutePath,
-	"TLS.hosts[]":           Is("host", "Specify the name or address that clients use for the node, such as db1.example.com or 10.0.0.1.", agentapi.CheckHost),
+	"TLS.hosts[]":           Is("host", "Specify the name or address that clients use for the node, such as db1.example.com or 10.0.0.1.", options.CheckHost),
 	"Ports.server":          port, "Ports.http": port, "Ports.https": port, "Ports.dns": port,
 
 	"SSH.user": UserName, "Node.user": UserName, "SSH.port": port, "Node.port": port,
@@ -76,9 +77,9 @@ var optionalRules = map[string]Rule{
 
 	"Node.host_keys": NotEmpty, "Node.locality": NotEmpty, "Node.replace_store": NotEmpty,
 	"Backup.interval": NotEmpty, "Backup.recipients": NotEmpty, "Backup.retain_count": positive,
-	"RaftLogStore.backend": oneOf(agentapi.Backends...), "LogStore.backend": oneOf(agentapi.Backends...),
+	"RaftLogStore.backend": oneOf(options.Backends...), "LogStore.backend": oneOf(options.Backends...),
 	"Verification.interval": Duration, "WAL.segment_size_mb": between(1, options.MaxSegmentSizeMB),
-	"Failover.mode": oneOf(agentapi.Modes...), "Log.level": oneOf(agentapi.LogLevels...),
+	"Failover.mode": oneOf(options.FailoverModes...), "Log.level": oneOf(agentapi.LogLevels...),
 	"Buffering.max_staleness": Duration, "Buffering.flush_trigger_size": size, "Buffering.max_buffer_size": size,
 }
 
@@ -109,7 +110,7 @@ var (
 	port     = between(1, 65535)
 	positive = holds("value", "not a positive number", "Use 1 or more, or omit it.", func(value string) bool { return number(value) > 0 })
 	size     = holds("size", "not a positive size", "Write a number and a unit: 256KiB, 50MiB, 10MB.", func(value string) bool {
-		n, err := agentapi.ParseSize(value)
+		n, err := bytesize.Parse(value)
 		return err == nil && n > 0
 	})
 	exactVersion     = matches("version", `^(0|[1-9]\d*)\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`, "not an exact version", "Write it as holdfast version prints it.")

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
@@ -25,7 +26,7 @@ func Describe(name string, machines map[string]platform.Machine, nodes observe.N
 	d := spec.Cluster{Name: name, Nodes: map[string]spec.Node{}}
 	var told *agentapi.Spec
 	var errs []error
-	logs := map[string]agentapi.RaftLogStore{}
+	logs := map[string]options.RaftLogStore{}
 	for _, n := range nodes.Names() {
 		st := nodes[n].Status
 		switch {

@@ -4,15 +4,16 @@
 package plan
 
 import (
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lifecycle"
 )
 
-var optionLifecycles = lifecycle.Of[agentapi.Options]()
+var optionLifecycles = lifecycle.Of[options.Options]()
 
 // unsupportedOptions returns the attributes that are set in options, and that a binary of the given release lacks.
-func unsupportedOptions(table lifecycle.Table[agentapi.Options], binary build.Release, options agentapi.Options) []string {
+func unsupportedOptions(table lifecycle.Table[options.Options], binary build.Release, options options.Options) []string {
 	unset := new(agentapi.Spec).WithDefaults()
 	set := (&agentapi.Spec{Options: options}).WithDefaults()
 	var unsupported []string

@@ -12,7 +12,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -86,7 +86,7 @@ func Nodes(d spec.Cluster, nodes observe.Nodes) []Node {
 }
 
 // log records what the engine reports about its logs, its problems and its health port.
-func (n *Node) log(want agentapi.RaftLogStore, engine *api.NodeStores) {
+func (n *Node) log(want options.RaftLogStore, engine *api.NodeStores) {
 	if engine == nil {
 		return
 	}

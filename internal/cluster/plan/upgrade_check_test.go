@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -81,13 +82,13 @@ func TestUnsupportedOptions(t *testing.T) {
 	}
 	for name, tc := range map[string]struct {
 		binary  build.Release
-		options agentapi.Options
+		options options.Options
 		want    []string
 	}{
-		"a new option":         {build.Previous, agentapi.Options{CheckUpdateInterval: "1m"}, []string{"check_update_interval"}},
-		"its default":          {build.Previous, agentapi.Options{CheckUpdateInterval: "5m"}, nil},
-		"a binary that has it": {build.Current, agentapi.Options{CheckUpdateInterval: "1m"}, nil},
-		"a released option":    {build.Previous, agentapi.Options{TLSMinVersion: "TLSv1_2"}, nil},
+		"a new option":         {build.Previous, options.Options{CheckUpdateInterval: "1m"}, []string{"check_update_interval"}},
+		"its default":          {build.Previous, options.Options{CheckUpdateInterval: "5m"}, nil},
+		"a binary that has it": {build.Current, options.Options{CheckUpdateInterval: "1m"}, nil},
+		"a released option":    {build.Previous, options.Options{TLSMinVersion: "TLSv1_2"}, nil},
 	} {
 		if got := unsupportedOptions(table, tc.binary, tc.options); !slices.Equal(got, tc.want) {
 			t.Errorf("%s: got %q, want %q", name, got, tc.want)

@@ -20,9 +20,9 @@ import (
 
 // Modes of failover.
 const (
-	Disabled    = agentapi.DisabledMode
-	SideDisk    = agentapi.SideDiskMode
-	AmongStores = agentapi.AmongStoresMode
+	Disabled    = options.Disabled
+	SideDisk    = options.SideDisk
+	AmongStores = options.AmongStores
 )
 
 // File systems of stores.
@@ -44,7 +44,7 @@ type Cluster struct {
 	Binary       string
 	Ports        agentapi.Ports
 	HTTPHosts    []string // host names of the plaintext HTTP API
-	Options      agentapi.Options
+	Options      options.Options
 	Nodes        map[string]Node
 	Stores       []Store
 	SideDiskGB   int64
@@ -102,7 +102,7 @@ type Node struct {
 	// Client marks a client node, which has no data and no vote. Its other fields are empty, except for Reboot.
 	Client   bool
 	Voter    bool
-	LogStore agentapi.RaftLogStore
+	LogStore options.RaftLogStore
 	// Stores, in the order of the cluster's stores, and SideDisk select the devices of an SSH machine.
 	Stores   []platform.Device
 	SideDisk platform.Device

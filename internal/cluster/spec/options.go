@@ -24,9 +24,9 @@ func invalid(e *agentapi.Error) problem.Error {
 
 // invalidOptions returns an error for each invalid engine option.
 func invalidOptions(d Cluster) []problem.Error {
-	found := append(d.Options.Problems(), agentapi.CheckDNSPort(d.Ports), d.Options.LoadBalancer.Check(d.Ports, d.Ports.HTTPS != 0 || d.Location.Directory != ""))
+	found := append(d.Options.Problems(), agentapi.CheckDNSPort(d.Ports), agentapi.CheckBalancerPorts(d.Options.LoadBalancer, d.Ports, d.Ports.HTTPS != 0 || d.Location.Directory != ""))
 	for _, name := range d.Names() {
-		found = append(found, agentapi.CheckLocality("nodes."+name+".locality", d.Nodes[name].Locality))
+		found = append(found, options.CheckLocality("nodes."+name+".locality", d.Nodes[name].Locality))
 	}
 	var all []problem.Error
 	for _, e := range found {
@@ -130,7 +130,7 @@ func WithEngineSecrets(secrets agentapi.Secrets, gossipKey, dnsToken string) age
 func UnsafeOptions(old, want Cluster) []problem.Error {
 	var all []problem.Error
 	const what = "This cannot be changed on an existing cluster"
-	fallback := agentapi.OptionDefault("datacenter")
+	fallback := options.Default("datacenter")
 	if from, to := cmp.Or(old.Options.Datacenter, fallback), cmp.Or(want.Options.Datacenter, fallback); from != to {
 		all = append(all, problem.Error{Field: "datacenter", What: what,
 			Why:  fmt.Sprintf("datacenter: %q → %q: the catalog, ACL policies and prepared queries refer to it, and nodes would disagree about it during the restarts", from, to),

@@ -8,20 +8,19 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 func TestUnsafeOptions(t *testing.T) {
 	servers, withClient := map[string]Node{"a": {}}, map[string]Node{"a": {}, "web": {Client: true}}
-	newKey := agentapi.Options{GossipKeyVersion: "1"}
+	newKey := options.Options{GossipKeyVersion: "1"}
 	for name, tc := range map[string]struct {
 		old, want Cluster
 		refused   string
 	}{
-		"default datacenter":       {want: Cluster{Options: agentapi.Options{Datacenter: "dc1"}}},
-		"another datacenter":       {want: Cluster{Options: agentapi.Options{Datacenter: "east"}}, refused: "datacenter"},
+		"default datacenter":       {want: Cluster{Options: options.Options{Datacenter: "dc1"}}},
+		"another datacenter":       {want: Cluster{Options: options.Options{Datacenter: "east"}}, refused: "datacenter"},
 		"key with servers":         {old: Cluster{Nodes: servers}, want: Cluster{Nodes: servers, Options: newKey}},
 		"key with a client":        {old: Cluster{Nodes: withClient}, want: Cluster{Nodes: withClient, Options: newKey}, refused: "gossip_key_version"},
 		"key as the client leaves": {old: Cluster{Nodes: withClient}, want: Cluster{Nodes: servers, Options: newKey}},
@@ -64,7 +63,7 @@ func TestPlaceOfLogFile(t *testing.T) {
 		{gce, "logs/a.log", true},
 		{Location{}, "a.log", false},
 	} {
-		found := invalidOptions(Cluster{Location: tc.where, Options: agentapi.Options{LogFile: tc.file}})
+		found := invalidOptions(Cluster{Location: tc.where, Options: options.Options{LogFile: tc.file}})
 		if (len(found) > 0) != tc.refused {
 			t.Errorf("%q at %v: the errors are %v", tc.file, tc.where, found)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -21,7 +22,7 @@ import (
 // reboot the disks return as different loop devices, which the state must not show before the next refresh. The test
 // fails if "effective" is read with decode, which requires every value to be known.
 func TestPlannedEffectiveOfASilentNode(t *testing.T) {
-	d := spec.Cluster{FailoverMode: spec.Disabled, Nodes: map[string]spec.Node{"a": {Voter: true, LogStore: agentapi.RaftLogStore{Backend: "wal"}}}}
+	d := spec.Cluster{FailoverMode: spec.Disabled, Nodes: map[string]spec.Node{"a": {Voter: true, LogStore: options.RaftLogStore{Backend: "wal"}}}}
 	before := effective.Node{
 		Agent: effective.AgentUnreachable, Engine: agentapi.EngineRunning,
 		Stores: []effective.Store{onDisk("/srv/a/data1/store", "/dev/loop1", 10<<30)},

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package lifecycle reads the tags "since", "reload" and "hashed" of agentapi.Options. It decides which binaries support an
+// Package lifecycle reads the tags "since", "reload" and "hashed" of options.Options. It decides which binaries support an
 // option, whether a change restarts the engine, and whether the option is part of the configuration's hash.
 package lifecycle
 

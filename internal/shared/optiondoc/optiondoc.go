@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package optiondoc describes an engine option from the tags of its field in agentapi.Options. The provider's schema and
+// Package optiondoc describes an engine option from the tags of its field in options.Options. The provider's schema and
 // the reference pages show the same text.
 package optiondoc
 

@@ -11,6 +11,7 @@ import (
 	"filippo.io/age"
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -32,8 +33,8 @@ gossip_key_version = 1
 	if err != nil {
 		t.Fatal(err)
 	}
-	want := agentapi.Options{Datacenter: "east", GossipKeyVersion: "1", Performance: agentapi.Performance{RaftMultiplier: 2, HTTPFastPath: new(false)},
-		LogSinks: []agentapi.LogSink{{Name: "audit", Type: "file", Channels: "audit"}}}
+	want := options.Options{Datacenter: "east", GossipKeyVersion: "1", Performance: options.Performance{RaftMultiplier: 2, HTTPFastPath: new(false)},
+		LogSinks: []options.LogSink{{Name: "audit", Type: "file", Channels: "audit"}}}
 	if diff := cmp.Diff(want, c.Spec.Options); diff != "" {
 		t.Error(diff)
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
@@ -82,12 +83,12 @@ func Known(nodes map[string]Node) map[string]plan.Known {
 
 // Log is the log store that a node runs with.
 type Log struct {
-	Backend           string                `tfsdk:"backend"`
-	ConfiguredBackend string                `tfsdk:"configured_backend"`
-	DisableLogCache   bool                  `tfsdk:"disable_log_cache"`
-	Verification      agentapi.Verification `tfsdk:"verification"`
-	BoltDB            agentapi.BoltDB       `tfsdk:"boltdb"`
-	WAL               agentapi.WAL          `tfsdk:"wal"`
+	Backend           string               `tfsdk:"backend"`
+	ConfiguredBackend string               `tfsdk:"configured_backend"`
+	DisableLogCache   bool                 `tfsdk:"disable_log_cache"`
+	Verification      options.Verification `tfsdk:"verification"`
+	BoltDB            options.BoltDB       `tfsdk:"boltdb"`
+	WAL               options.WAL          `tfsdk:"wal"`
 }
 
 // Mode is where the node's logs fail over to. It omits whether a side disk is armed, healthy or in use,
@@ -164,7 +165,7 @@ func Observed(n observe.Node, pending observe.Pending, want *agentapi.Spec, last
 	return e
 }
 
-func logOf(s agentapi.RaftLogStore) Log {
+func logOf(s options.RaftLogStore) Log {
 	return Log{ConfiguredBackend: s.Backend, DisableLogCache: s.DisableLogCache, Verification: s.Verification, BoltDB: s.BoltDB, WAL: s.WAL}
 }
 

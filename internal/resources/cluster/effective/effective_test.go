@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
@@ -200,7 +201,7 @@ func TestEffectiveAfterApply(t *testing.T) {
 // TestOverriddenIsNoDiff checks that effective has the value that a drop-in sets, and that no apply is planned for it.
 func TestOverriddenIsNoDiff(t *testing.T) {
 	d := clustertest.ThreeNodes()
-	d.FailoverMode = agentapi.SideDiskMode
+	d.FailoverMode = options.SideDisk
 	want, _ := d.NodeSpec("an id", "a", clustertest.Machines(d))
 	st := agentapi.Status{Spec: want, Side: &agentapi.StoreStatus{Path: want.SideDisk.Path}, Stores: []agentapi.StoreStatus{{Backend: "wal"}},
 		Engine: agentapi.Engine{State: agentapi.EngineRunning,

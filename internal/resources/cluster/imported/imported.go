@@ -13,7 +13,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
@@ -28,7 +28,7 @@ import (
 type Config struct {
 	ID string
 	spec.Cluster
-	log   agentapi.RaftLogStore  // the most common log configuration
+	log   options.RaftLogStore   // the most common log configuration
 	nodes map[string]config.Node // with only the per-node overrides
 	ssh   config.SSH
 	gce   config.GCE
@@ -96,8 +96,8 @@ func withClients(where spec.Location, nodes observe.Nodes) spec.Location {
 }
 
 // logs returns the log store configuration of each server.
-func (f *Config) logs() map[string]agentapi.RaftLogStore {
-	all := map[string]agentapi.RaftLogStore{}
+func (f *Config) logs() map[string]options.RaftLogStore {
+	all := map[string]options.RaftLogStore{}
 	for name, n := range f.Nodes {
 		if !n.Client {
 			all[name] = n.LogStore

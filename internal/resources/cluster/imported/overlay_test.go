@@ -8,18 +8,18 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 )
 
-func anyLog() *rapid.Generator[agentapi.RaftLogStore] {
-	return rapid.Custom(func(t *rapid.T) agentapi.RaftLogStore {
-		return agentapi.RaftLogStore{
-			Backend:         rapid.SampledFrom(agentapi.Backends).Draw(t, "backend"),
+func anyLog() *rapid.Generator[options.RaftLogStore] {
+	return rapid.Custom(func(t *rapid.T) options.RaftLogStore {
+		return options.RaftLogStore{
+			Backend:         rapid.SampledFrom(options.Backends).Draw(t, "backend"),
 			DisableLogCache: rapid.Bool().Draw(t, "cache"),
-			Verification:    agentapi.Verification{Enabled: rapid.Bool().Draw(t, "verification"), Interval: rapid.SampledFrom([]string{"60s", "5m"}).Draw(t, "interval")},
-			BoltDB:          agentapi.BoltDB{NoFreelistSync: rapid.Bool().Draw(t, "freelist")},
-			WAL:             agentapi.WAL{SegmentSizeMB: rapid.IntRange(1, 3).Draw(t, "segment")},
+			Verification:    options.Verification{Enabled: rapid.Bool().Draw(t, "verification"), Interval: rapid.SampledFrom([]string{"60s", "5m"}).Draw(t, "interval")},
+			BoltDB:          options.BoltDB{NoFreelistSync: rapid.Bool().Draw(t, "freelist")},
+			WAL:             options.WAL{SegmentSizeMB: rapid.IntRange(1, 3).Draw(t, "segment")},
 		}
 	})
 }

@@ -17,13 +17,13 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types/basetypes"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 var optionsType = schema.SingleNestedAttribute{Attributes: optionAttributes()}.GetType().(types.ObjectType) //nolint:forcetypeassert // it is an object
 
 // options returns the options that are fully known, and reports whether all options are known.
-func (v optionValues) options(ctx context.Context, ds *diag.Diagnostics) (o agentapi.Options, known bool) {
+func (v optionValues) options(ctx context.Context, ds *diag.Diagnostics) (o options.Options, known bool) {
 	values := map[string]attr.Value{}
 	known = true
 	for name, t := range optionsType.AttrTypes {
@@ -55,7 +55,7 @@ func (v optionValues) attributes() map[string]attr.Value {
 }
 
 // ImportOptions sets the attributes of the options that the state has. Those that are not set are null.
-func ImportOptions(ctx context.Context, o agentapi.Options, state *tfsdk.State) (ds diag.Diagnostics) {
+func ImportOptions(ctx context.Context, o options.Options, state *tfsdk.State) (ds diag.Diagnostics) {
 	var raw tftypes.Value
 	var value attr.Value
 	text, err := json.Marshal(o)

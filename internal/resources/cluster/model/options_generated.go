@@ -1,13 +1,13 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Code generated from agentapi.Options by make generate. DO NOT EDIT.
+// Code generated from options.Options by make generate. DO NOT EDIT.
 
 package model
 
 import "github.com/hashicorp/terraform-plugin-framework/types"
 
-// optionValues holds the attributes of agentapi.Options, which may be unknown. The framework requires a field for each.
+// optionValues holds the attributes of options.Options, which may be unknown. The framework requires a field for each.
 type optionValues struct {
 	Datacenter            types.String `tfsdk:"datacenter"`
 	OtherDatacenters      types.List   `tfsdk:"other_datacenters"`

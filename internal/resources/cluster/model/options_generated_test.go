@@ -14,7 +14,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
 var update = flag.Bool("update", false, "write options_generated.go")
@@ -22,13 +22,13 @@ var update = flag.Bool("update", false, "write options_generated.go")
 const generatedHead = `// Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Code generated from agentapi.Options by make generate. DO NOT EDIT.
+// Code generated from options.Options by make generate. DO NOT EDIT.
 
 package model
 
 import "github.com/hashicorp/terraform-plugin-framework/types"
 
-// optionValues holds the attributes of agentapi.Options, which may be unknown. The framework requires a field for each.
+// optionValues holds the attributes of options.Options, which may be unknown. The framework requires a field for each.
 type optionValues struct {
 `
 
@@ -36,7 +36,7 @@ type optionValues struct {
 func TestGeneratedOptionValues(t *testing.T) {
 	const file = "options_generated.go"
 	text := generatedHead
-	for f := range reflect.TypeFor[agentapi.Options]().Fields() {
+	for f := range reflect.TypeFor[options.Options]().Fields() {
 		if f.Tag.Get("on") == "pools" {
 			continue
 		}

@@ -98,7 +98,7 @@ func TestEveryEngineOptionIsDeclared(t *testing.T) {
 			name = key
 		}
 		if has, excused := slices.Contains(attributes, name), notDeclared[key] != ""; has == excused {
-			t.Errorf("%s has an attribute: %t; has a reason for none: %t. Add it to agentapi.Options or to notDeclared", key, has, excused)
+			t.Errorf("%s has an attribute: %t; has a reason for none: %t. Add it to options.Options or to notDeclared", key, has, excused)
 		}
 	}
 	for _, table := range []map[string]string{otherNames, notDeclared} {
@@ -166,7 +166,7 @@ func fill(v reflect.Value) {
 
 // TestOptionsReachTheEngine follows every option from an import through the state to the values that an engine reports.
 func TestOptionsReachTheEngine(t *testing.T) {
-	var want agentapi.Options
+	var want options.Options
 	fill(reflect.ValueOf(&want).Elem())
 	want.ConsulAgent = options.ConsulAgent{} // see TestPoolHasConsulAgent
 	ctx, s := t.Context(), Schema(t.Context())
@@ -207,7 +207,7 @@ func TestOptionsReachTheEngine(t *testing.T) {
 
 // TestPoolHasConsulAgent follows the option from an import through the pool's configuration. A cluster does not have it.
 func TestPoolHasConsulAgent(t *testing.T) {
-	var want agentapi.Options
+	var want options.Options
 	fill(reflect.ValueOf(&want.ConsulAgent).Elem())
 	ctx, s := t.Context(), PoolSchema(t.Context())
 	state := tfsdk.State{Schema: s, Raw: tftypes.NewValue(s.Type().TerraformType(ctx), nil)}

@@ -21,7 +21,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -32,10 +32,10 @@ import (
 func PoolSchema(ctx context.Context) schema.Schema {
 	cluster := Schema(ctx).Attributes
 	all := pick(cluster, "http_hosts log server gossip_key dns_token tls_certificates provision provision_secrets provision_secrets_version")
-	options := optionAttributes()
-	for f := range reflect.TypeFor[agentapi.Options]().Fields() {
+	declared := optionAttributes()
+	for f := range reflect.TypeFor[options.Options]().Fields() {
 		if name := f.Tag.Get("tfsdk"); f.Tag.Get("on") != "servers" && name != "datacenter" {
-			all[name] = options[name]
+			all[name] = declared[name]
 		}
 	}
 	part := func(name, attributes, description string) {

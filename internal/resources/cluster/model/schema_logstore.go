@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/int64default"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/stringdefault"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 )
 
@@ -35,7 +36,7 @@ func logStoreAttribute() schema.Attribute {
 		"verification": object("Verification of the log against silent corruption.", map[string]schema.Attribute{
 			"enabled": boolAttribute(false, verifyText),
 			"interval": schema.StringAttribute{
-				Optional: true, Computed: true, Default: stringdefault.StaticString(agentapi.DefaultInterval),
+				Optional: true, Computed: true, Default: stringdefault.StaticString(options.DefaultInterval),
 				MarkdownDescription: intervalTxt + " Default `60s`.",
 			},
 		}),

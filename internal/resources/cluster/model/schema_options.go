@@ -11,21 +11,21 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/schema/validator"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/optiondoc"
 )
 
-// optionAttributes are the attributes of agentapi.Options. They have no defaults, so that an omitted one stays null.
+// optionAttributes are the attributes of options.Options. They have no defaults, so that an omitted one stays null.
 func optionAttributes() map[string]schema.Attribute {
-	return attributesOf(reflect.TypeFor[agentapi.Options]())
+	return attributesOf(reflect.TypeFor[options.Options]())
 }
 
 // clusterOptionAttributes omits those that only a pool has.
 func clusterOptionAttributes() map[string]schema.Attribute {
 	all := optionAttributes()
-	for f := range reflect.TypeFor[agentapi.Options]().Fields() {
+	for f := range reflect.TypeFor[options.Options]().Fields() {
 		if f.Tag.Get("on") == "pools" {
 			delete(all, f.Tag.Get("tfsdk"))
 		}

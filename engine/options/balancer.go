@@ -1,11 +1,10 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package agentapi
+package options
 
 import (
 	"cmp"
-	"net"
 	"net/netip"
 	"slices"
 	"time"
@@ -30,32 +29,9 @@ func (lb LoadBalancer) Hosts() []string {
 
 // Times returns DrainTime and RejoinTime of a valid block, or their defaults.
 func (lb LoadBalancer) Times() (drain, rejoin time.Duration) {
-	drain, _ = time.ParseDuration(cmp.Or(lb.DrainTime, OptionDefault("load_balancer.drain_time")))
-	rejoin, _ = time.ParseDuration(cmp.Or(lb.RejoinTime, OptionDefault("load_balancer.rejoin_time")))
+	drain, _ = time.ParseDuration(cmp.Or(lb.DrainTime, Default("load_balancer.drain_time")))
+	rejoin, _ = time.ParseDuration(cmp.Or(lb.RejoinTime, Default("load_balancer.rejoin_time")))
 	return drain, rejoin
-}
-
-// Check returns an error if the block conflicts with the other listeners of a node. secured means that the node has
-// TLS.
-func (lb LoadBalancer) Check(p Ports, secured bool) *Error {
-	switch {
-	case lb.HealthPort != 0 && slices.Contains([]int{p.Server, p.HTTP, p.HTTPS, p.DNS}, lb.HealthPort):
-		return bad("load_balancer.health_port", lb.HealthPort, "the port of another listener", "Give each listener its own port, such as 8502.")
-	case lb.Address != "" && !secured:
-		return bad("load_balancer.address", lb.Address, "only HTTPS listens there, and there are no certificates", "Enable TLS, or omit the address.")
-	}
-	return nil
-}
-
-// checkBalancer runs LoadBalancer.Check, and also refuses a load balancer address that belongs to a server, because
-// each backend routes the load balancer's address to itself.
-func (s *Spec) checkBalancer() *Error {
-	for _, server := range s.Servers {
-		if host, _, _ := net.SplitHostPort(server.Address); host == s.LoadBalancer.Address && host != "" {
-			return bad("load_balancer.address", host, "the address of node "+server.Name, "Reserve a separate address for the load balancer.")
-		}
-	}
-	return s.LoadBalancer.Check(s.Ports, s.TLS != nil)
 }
 
 func isUnicast(v string) bool {

@@ -1,16 +1,16 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package agentapi
+package options
 
 import (
 	"cmp"
-	"encoding/base64"
 	"fmt"
 	"maps"
 	"net"
 	"net/netip"
 	"net/url"
+	"path/filepath"
 	"reflect"
 	"regexp"
 	"slices"
@@ -20,6 +20,7 @@ import (
 	"unicode"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/bytesize"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/remotedc"
 )
 
@@ -45,7 +46,7 @@ var formats = map[string]format{
 		"a positive duration", "Use a number and a unit, such as 30s or 5m."},
 	"ttl":      {isTTL, "a duration", "Use a number and a unit, such as 0s or 30s."},
 	"recursor": {isRecursor, "the address of a DNS server", "Use a host with an optional port, such as 10.0.0.2 or 10.0.0.2:53."},
-	"size": {func(v string) bool { _, err := ParseSize(v); return err == nil },
+	"size": {func(v string) bool { _, err := bytesize.Parse(v); return err == nil },
 		"a size", "Use a number and a unit, such as 10MiB."},
 	"memory":   {sizeFrom(128 << 20), "a size of at least 128MiB", "Use a number and a unit, such as 4GiB."},
 	"quota":    {sizeFrom(1 << 20), "a size of at least 1MiB", "Use a number and a unit, such as 2GiB."},
@@ -56,7 +57,7 @@ var formats = map[string]format{
 	"hostport": {isHostPort, "host:port", "Use a host and a port, such as 10.1.0.1:8501."},
 	"receiver": {isReceiver, "host:port", "Use a host and a port, such as 127.0.0.1:8125."},
 	"agent":    {isAgentAddress, "an IPv4 address with a port", "Use the address on which Consul's agent listens, such as 127.0.0.1:8500."},
-	"path":     {cleanPath, "a clean absolute path", "Start it with /, and omit . and .. elements."},
+	"path":     {IsCleanPath, "a clean absolute path", "Start it with /, and omit . and .. elements."},
 	"datagrams": {func(v string) bool { return isReceiver(v) || strings.HasPrefix(v, "unix:///") },
 		"host:port or a socket", "Use a value such as 127.0.0.1:8125 or unix:///var/run/datadog/dsd.socket."},
 	"tag": {func(v string) bool { return v != "" && !strings.ContainsAny(v, "|\r\n") },
@@ -81,15 +82,15 @@ func isReceiver(address string) bool {
 }
 
 // Problems returns an error for each invalid option.
-func (o Options) Problems() []*Error {
-	var all []*Error
+func (o Options) Problems() []*problem.Cause {
+	var all []*problem.Cause
 	eachOption("", reflect.ValueOf(o), func(at string, tag reflect.StructTag, v reflect.Value) {
 		if o.LoadBalancer.Enabled() || !strings.HasPrefix(at, "load_balancer.") {
 			all = append(all, checkOption(at, tag, v))
 		}
 	})
 	for _, e := range o.datacenterProblems() {
-		if !slices.ContainsFunc(all, func(known *Error) bool { return known != nil && known.Field == e.Field }) { // the tags overlap with these rules
+		if !slices.ContainsFunc(all, func(known *problem.Cause) bool { return known != nil && known.Field == e.Field }) { // the tags overlap with these rules
 			all = append(all, e)
 		}
 	}
@@ -101,11 +102,11 @@ func (o Options) Problems() []*Error {
 		all = append(all, s.check(fmt.Sprintf("log_sinks.%d.", i), sinks))
 		sinks = append(sinks, s.Name)
 	}
-	return slices.DeleteFunc(all, func(e *Error) bool { return e == nil })
+	return slices.DeleteFunc(all, func(e *problem.Cause) bool { return e == nil })
 }
 
 // checkOption checks one value against its tags.
-func checkOption(at string, tag reflect.StructTag, v reflect.Value) *Error {
+func checkOption(at string, tag reflect.StructTag, v reflect.Value) *problem.Cause {
 	if v.IsZero() || v.Kind() == reflect.Slice && v.Len() == 0 {
 		if tag.Get("required") == "true" {
 			return bad(at, "", "it is required", "Set it.")
@@ -133,9 +134,9 @@ func checkOption(at string, tag reflect.StructTag, v reflect.Value) *Error {
 	return nil
 }
 
-func checkString(at string, tag reflect.StructTag, v string) *Error {
+func checkString(at string, tag reflect.StructTag, v string) *problem.Cause {
 	if choices := strings.Fields(tag.Get("oneof")); len(choices) > 0 && !slices.Contains(choices, v) {
-		return oneOf(at, v, choices)
+		return bad(at, v, "unknown value", "Use one of "+strings.Join(choices, ", ")+".")
 	}
 	if f, ok := formats[tag.Get("is")]; ok && !f.valid(v) {
 		return bad(at, v, "not "+f.what, f.next)
@@ -143,7 +144,7 @@ func checkString(at string, tag reflect.StructTag, v string) *Error {
 	return checkRange(at, tag, v, time.ParseDuration)
 }
 
-func checkRange[T cmp.Ordered](at string, tag reflect.StructTag, v string, parse func(string) (T, error)) *Error {
+func checkRange[T cmp.Ordered](at string, tag reflect.StructTag, v string, parse func(string) (T, error)) *problem.Cause {
 	value, _ := parse(v) // only valid numbers and durations have a range
 	if limit, err := parse(tag.Get("min")); err == nil && value < limit {
 		return bad(at, v, "too small", "Use at least "+tag.Get("min")+", or omit it.")
@@ -154,13 +155,13 @@ func checkRange[T cmp.Ordered](at string, tag reflect.StructTag, v string, parse
 	return nil
 }
 
-func (o Options) datacenterProblems() (all []*Error) {
+func (o Options) datacenterProblems() (all []*problem.Cause) {
 	at := func(i int, key string) string { return fmt.Sprintf("other_datacenters.%d.%s", i, key) }
 	var others []remotedc.Datacenter
 	for _, d := range o.OtherDatacenters {
 		others = append(others, remotedc.Datacenter{Name: d.Name, Addresses: d.Addresses, TLS: d.CAFile+d.CertFile+d.KeyFile != ""})
 	}
-	for _, f := range remotedc.Check(cmp.Or(o.Datacenter, OptionDefault("datacenter")), others) {
+	for _, f := range remotedc.Check(cmp.Or(o.Datacenter, Default("datacenter")), others) {
 		all = append(all, bad(at(f.Index, f.Key), f.Value, f.Why, f.Next))
 	}
 	for i, d := range o.OtherDatacenters {
@@ -171,7 +172,7 @@ func (o Options) datacenterProblems() (all []*Error) {
 	return all
 }
 
-func (s LogSink) check(at string, taken []string) *Error {
+func (s LogSink) check(at string, taken []string) *problem.Cause {
 	if slices.Contains(taken, s.Name) {
 		return bad(at+"name", s.Name, "two sinks have this name", "Give each sink its own name.")
 	}
@@ -184,20 +185,20 @@ func (s LogSink) check(at string, taken []string) *Error {
 		{"max_file_size", s.MaxFileSize, s.Type == FileSink}, {"max_group_size", s.MaxGroupSize, s.Type == FileSink},
 	} {
 		if a.value != "" && !a.applies {
-			return &Error{What: refusedSpec, Why: fmt.Sprintf("%s does not apply to a sink of type %q", at+a.name, s.Type), Next: "Omit it.", Field: at + a.name}
+			return &problem.Cause{What: RefusedSpec, Why: fmt.Sprintf("%s does not apply to a sink of type %q", at+a.name, s.Type), Next: "Omit it.", Field: at + a.name}
 		}
 	}
 	switch {
 	case s.Type == FileSink:
-		file, _ := ParseSize(cmp.Or(s.MaxFileSize, "10MiB")) // the tags report invalid sizes
-		group, _ := ParseSize(cmp.Or(s.MaxGroupSize, "100MiB"))
+		file, _ := bytesize.Parse(cmp.Or(s.MaxFileSize, "10MiB")) // the tags report invalid sizes
+		group, _ := bytesize.Parse(cmp.Or(s.MaxGroupSize, "100MiB"))
 		if group > 0 && group < file {
 			return bad(at+"max_file_size", s.MaxFileSize, "larger than max_group_size", "Make the group larger than one file.")
 		}
 	case s.Type == HTTPSink:
 		u, err := url.Parse(s.Address)
 		if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.Contains(s.Address, " ") {
-			return &Error{What: refusedSpec, Why: at + "address is not an HTTP URL without credentials", Field: at + "address",
+			return &problem.Cause{What: RefusedSpec, Why: at + "address is not an HTTP URL without credentials", Field: at + "address",
 				Next: "Use a URL such as https://logs.example.com/path. It appears in plans and states, so send authenticated logs through a local collector."}
 		}
 	case s.Net == "unix":
@@ -211,7 +212,7 @@ func (s LogSink) check(at string, taken []string) *Error {
 }
 
 // checkAddress does not quote the address, which may be a URL with a token.
-func (s LogSink) checkAddress(at string, f format) *Error {
+func (s LogSink) checkAddress(at string, f format) *problem.Cause {
 	if f.valid(s.Address) {
 		return nil
 	}
@@ -224,53 +225,16 @@ var localityRE = regexp.MustCompile(`^[^,=\s]+=[^,\s]+(,[^,=\s]+=[^,\s]+)*$`)
 func isLocality(v string) bool { return len(v) <= 256 && localityRE.MatchString(v) }
 
 // CheckLocality returns an error for an invalid locality. The empty one is valid.
-func CheckLocality(field, locality string) *Error {
+func CheckLocality(field, locality string) *problem.Cause {
 	if locality == "" || isLocality(locality) {
 		return nil
 	}
 	return bad(field, locality, "not a list of KEY=VALUE pairs", "Use a value such as region=us-east4,zone=us-east4-a, with the widest scope first.")
 }
 
-// CheckDNSPort returns an error for an invalid ports.dns. Zero disables DNS.
-func CheckDNSPort(p Ports) *Error {
-	switch {
-	case p.DNS == 0:
-	case p.DNS < 1024 || p.DNS > 65535:
-		return bad("ports.dns", p.DNS, "not an unprivileged port", "Use a number from 1024 to 65535, such as 8600, and let a resolver on the machine forward the domain to it.")
-	case p.DNS == p.Server, p.DNS == p.HTTP, p.DNS == p.HTTPS:
-		return bad("ports.dns", p.DNS, "the port of another listener", "Give each listener its own port; Consul uses 8600 for DNS.")
-	}
-	return nil
-}
-
-// CheckGossipKey returns an error unless key and version are both empty or both valid. The error does not contain the key.
-func CheckGossipKey(key, version string) *Error {
-	refuse := func(field, why, next string) *Error {
-		return &Error{What: refusedSpec, Why: why, Next: next, Field: field}
-	}
-	b, err := base64.StdEncoding.DecodeString(key)
-	switch {
-	case key == "" && version == "":
-	case key == "":
-		return refuse("gossip_key_version", "gossip_key_version is set without gossip_key", "Set both, or neither.")
-	case version == "":
-		return refuse("gossip_key", "gossip_key is set without gossip_key_version", `Set gossip_key_version = "1", and change it whenever the key changes.`)
-	case err != nil || !slices.Contains([]int{16, 24, 32}, len(b)):
-		return refuse("gossip_key", "gossip_key is not 16, 24 or 32 bytes in base64", "Generate a key with holdfast keygen.")
-	}
-	return nil
-}
-
-func (s *Spec) checkOptions() *Error {
-	if all := s.Problems(); len(all) > 0 {
-		return all[0]
-	}
-	return cmp.Or(CheckDNSPort(s.Ports), CheckConsulPorts(s.ConsulAgent, s.Ports), s.checkBalancer(), CheckLocality("locality", s.Locality), CheckLocality("default_locality", s.DefaultLocality))
-}
-
 // plaintextProblems returns an error for each listener without TLS on an address other than loopback, unless
 // allow_plaintext is set.
-func (o Options) plaintextProblems() (all []*Error) {
+func (o Options) plaintextProblems() (all []*problem.Cause) {
 	if o.AllowPlaintext != nil && *o.AllowPlaintext {
 		return nil
 	}
@@ -287,7 +251,7 @@ const maxMetaPairs, maxMetaValue = 64, 512
 
 var metaKeyRE = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,128}$`)
 
-func checkNodeMeta(meta map[string]string) *Error {
+func checkNodeMeta(meta map[string]string) *problem.Cause {
 	if len(meta) > maxMetaPairs {
 		return bad("node_meta", len(meta), "too many pairs", "Use 64 at most.")
 	}
@@ -306,7 +270,7 @@ var (
 	framingHeaders = []string{"connection", "content-encoding", "content-length", "trailer", "transfer-encoding", "upgrade"}
 )
 
-func checkResponseHeaders(headers map[string]string) *Error {
+func checkResponseHeaders(headers map[string]string) *problem.Cause {
 	const at = "http_config.response_headers"
 	for _, name := range slices.Sorted(maps.Keys(headers)) {
 		switch {
@@ -319,6 +283,14 @@ func checkResponseHeaders(headers map[string]string) *Error {
 	return nil
 }
 
-// ParseSize parses a size in bytes, such as 256KiB, 1.5MiB, 10MB or 4096. KiB is 1024 bytes and KB is 1000. Units are
-// case-insensitive.
-func ParseSize(s string) (int64, error) { return bytesize.Parse(s) }
+// IsCleanPath reports whether p is a clean absolute path other than the root.
+func IsCleanPath(p string) bool {
+	return filepath.IsAbs(p) && filepath.Clean(p) == p && p != "/" && !strings.ContainsRune(p, 0)
+}
+
+// RefusedSpec is the What of an error about an option, or about another field of a node spec.
+const RefusedSpec = "the node spec is refused"
+
+func bad(field string, value any, why, next string) *problem.Cause {
+	return &problem.Cause{What: RefusedSpec, Why: fmt.Sprintf("%s = %q: %s", field, fmt.Sprint(value), why), Next: next, Field: field}
+}

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package agentapi
+package options
 
 import (
 	"os"
@@ -10,6 +10,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lifecycle"
 )
 
 func TestLifecycleTags(t *testing.T) {
@@ -28,7 +29,7 @@ func TestNewOptionsNameTheirRelease(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, o := range optionLifecycles {
+	for _, o := range lifecycle.Of[Options]() {
 		released := strings.Contains(string(schema), "\nresource holdfast_cluster."+o.Key+":") ||
 			strings.Contains(string(schema), "\nresource holdfast_client_pool."+o.Key+":")
 		switch {

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package agentapi
+package options
 
 import (
 	"bytes"
@@ -10,6 +10,8 @@ import (
 	"fmt"
 	"strings"
 	"unicode"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // isPublicKey reports whether v is the content of an OpenSSH public key file: a type, the key and an optional comment, on
@@ -30,10 +32,10 @@ func isPublicKey(v string) bool {
 }
 
 // checkObserverKeys never quotes a value, because it may be a private key that was given by mistake.
-func checkObserverKeys(keys []string) *Error {
+func checkObserverKeys(keys []string) *problem.Cause {
 	for i, key := range keys {
 		if !isPublicKey(key) {
-			return &Error{What: refusedSpec, Field: "observer_keys", Why: fmt.Sprintf("observer_keys[%d] is not an SSH public key", i),
+			return &problem.Cause{What: RefusedSpec, Field: "observer_keys", Why: fmt.Sprintf("observer_keys[%d] is not an SSH public key", i),
 				Next: "Use the content of a .pub file, such as \"ssh-ed25519 AAAA... ci\", without options."}
 		}
 	}

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package agentapi
+package options
 
 import (
 	"fmt"
@@ -9,11 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lifecycle"
 )
-
-var optionLifecycles = lifecycle.Of[Options]()
 
 // eachOption calls visit for every field of the struct v, including the fields of nested structs. The parameter at is
 // the attribute path of v.
@@ -43,8 +39,8 @@ func (o Options) without(match func(tag reflect.StructTag, v reflect.Value) bool
 	return o
 }
 
-// canonical unsets the options that have their default, so that declaring a default changes nothing.
-func (o Options) canonical() Options {
+// Canonical unsets the options that have their default, so that declaring a default changes nothing.
+func (o Options) Canonical() Options {
 	return o.without(func(tag reflect.StructTag, v reflect.Value) bool {
 		if v.Kind() == reflect.Slice || v.Kind() == reflect.Map {
 			return v.Len() == 0
@@ -58,8 +54,8 @@ func (o Options) ForClient() Options {
 	return o.without(func(tag reflect.StructTag, _ reflect.Value) bool { return tag.Get("on") == "servers" })
 }
 
-// OptionDefault returns the default of the option with the given path, or "" if it has none.
-func OptionDefault(attribute string) string { return optionDefaults[attribute] }
+// Default returns the default of the option with the given path, or "" if it has none.
+func Default(attribute string) string { return optionDefaults[attribute] }
 
 var optionDefaults = func() map[string]string {
 	all := map[string]string{}

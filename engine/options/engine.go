@@ -1,14 +1,14 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package agentapi
+package options
 
 import (
 	"net/netip"
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/bytesize"
 )
 
 // Options are the engine options that a cluster declares for all of its nodes. This struct is their only definition:
@@ -46,7 +46,7 @@ type Options struct {
 
 	LoadBalancer LoadBalancer `json:"load_balancer,omitzero" tfsdk:"load_balancer" on:"servers" doc:"A load balancer in front of the servers. An apply drains each server before it restarts, stops, replaces or removes it."`
 
-	LeaderPlacement options.LeaderPlacement `json:"leader_placement,omitzero" tfsdk:"leader_placement" reload:"true" on:"servers" doc:"Which server leads."`
+	LeaderPlacement LeaderPlacement `json:"leader_placement,omitzero" tfsdk:"leader_placement" reload:"true" on:"servers" doc:"Which server leads."`
 
 	AltDomain string    `json:"alt_domain,omitempty" tfsdk:"alt_domain" is:"domain" doc:"Second domain with the same names."`
 	Recursors []string  `json:"recursors,omitempty" tfsdk:"recursors" is:"recursor" doc:"DNS servers that receive queries for other domains, as 'host' or 'host:port'. Without them, such queries are refused."`
@@ -67,7 +67,7 @@ type Options struct {
 
 	AutoEncrypt AutoEncrypt `json:"auto_encrypt,omitzero" tfsdk:"auto_encrypt" on:"servers" doc:"Certificates for client nodes that are not in 'nodes', such as those of an autoscaled group."`
 
-	ConsulAgent options.ConsulAgent `json:"consul_agent,omitzero" tfsdk:"consul_agent" on:"pools" doc:"The Consul agent on each machine, which the node [stands in front of](#move-machines-from-consul). With 'ssh' or 'gce'."`
+	ConsulAgent ConsulAgent `json:"consul_agent,omitzero" tfsdk:"consul_agent" on:"pools" doc:"The Consul agent on each machine, which the node [stands in front of](#move-machines-from-consul). With 'ssh' or 'gce'."`
 
 	EnableDebug *bool `json:"enable_debug,omitempty" tfsdk:"enable_debug" default:"false" doc:"Serve Go profiles at '/debug/pprof/' even if ACLs are disabled. With ACLs, they always require operator read permission."`
 
@@ -149,10 +149,6 @@ const (
 	FluentSink = "fluent"
 )
 
-// GossipKeySecret is the name of the gossip key in Secrets. Unlike other secrets, the agent stores it, because the
-// engine needs it at every start.
-const GossipKeySecret = "holdfast:gossip_key"
-
 // DNSConfig is Consul's dns_config block.
 type DNSConfig struct {
 	AllowStale  *bool             `json:"allow_stale,omitempty" tfsdk:"allow_stale" default:"true" doc:"Answer from the state of any server. With 'false', every query needs the leader."`
@@ -230,7 +226,7 @@ const (
 // sizeFrom returns a check for sizes of at least the given number of bytes.
 func sizeFrom(least int64) func(string) bool {
 	return func(v string) bool {
-		size, err := ParseSize(v)
+		size, err := bytesize.Parse(v)
 		return err == nil && size >= least
 	}
 }
@@ -243,10 +239,3 @@ type AutoEncrypt struct {
 
 // Allowed reports whether AllowTLS is true.
 func (a AutoEncrypt) Allowed() bool { return a.AllowTLS != nil && *a.AllowTLS }
-
-func (s *Spec) checkAutoEncrypt() *Error {
-	if s.AutoEncrypt.Allowed() && (s.TLS == nil || s.TLS.ExternalCA != "") {
-		return bad("auto_encrypt.allow_tls", "true", "servers can issue certificates only with the cluster's own CA", "Enable tls without an external CA, or omit auto_encrypt.")
-	}
-	return nil
-}
