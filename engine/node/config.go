@@ -19,8 +19,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/bootstrap"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
@@ -34,50 +32,23 @@ var ErrConfig = errors.New("invalid engine configuration")
 
 // Config configures an engine. Start replaces zero values with defaults; fields without a default are required.
 type Config struct {
-	// Cluster and ClusterID identify the cluster, Node and NodeID this node. Names are for display; the IDs must match the
-	// stores' identity files.
-	Cluster, ClusterID string
-	Node, NodeID       string
-	// Datacenter is the cluster's name for Consul's clients; dc1 by default.
-	Datacenter string
+	// Shared holds the fields that the front end and the HTTP API receive unchanged, including the engine's Options.
+	frontend.Shared
 
-	// LoadBalancer adds a health port, and listeners at the address of a passthrough load balancer.
-	LoadBalancer LoadBalancer
+	// Cluster is the name of the cluster, for display.
+	Cluster string
 
 	// Datacenters are other clusters that clients may query through this node.
 	Datacenters []Datacenter
-	// WAN, if set, makes a server find further datacenters, and serve their requests.
-	WAN *WAN
 
 	// BindAddress is the IP address that listeners bind. It must be a loopback address unless Security is set, and then
 	// applies to the listeners with TLS.
 	BindAddress string
 	// ServerPort is for raft and forwarding (8300), HTTPPort for the HTTP API (8500).
 	ServerPort, HTTPPort int
-	// HTTPAddress is the host:port of the plain HTTP API. The default is HTTPPort on BindAddress, or on 127.0.0.1 if that
-	// is not a loopback address.
-	HTTPAddress string
-	// HTTPHosts are host names that clients may use for HTTPAddress, in addition to IP addresses, localhost and the
-	// loopback names of /etc/hosts. "*" allows any.
-	HTTPHosts []string
-	// DisableHTTPFastPath makes net/http serve every request, including short ones.
-	DisableHTTPFastPath bool
-	// HTTPSAddress is the host:port of the HTTP API over TLS; port 8501 on BindAddress by default. It requires Security.
-	HTTPSAddress string
-	// DNSAddress is the loopback host:port on which the node serves DNS from the catalog; empty disables DNS. Domain is the
-	// DNS domain; consul by default.
-	DNSAddress, Domain string
-	DNS                DNSOptions
-	// Listeners add listeners to these or disable them, and can allow other addresses than loopback without TLS.
-	Listeners Listeners
-	// AdvertiseAddress is the host:port at which other servers reach ServerPort; BindAddress and ServerPort by default.
-	AdvertiseAddress string
 
 	// Stores are the node's stores. Their partitions are named "default", "p2", "p3" and so on.
 	Stores []Store
-	// Servers are all servers of the cluster, including this one. The list must be identical on each of them, because a
-	// server with an empty log bootstraps from it.
-	Servers []Server
 	// ListedWait is the wait that ListedClusterID has returned, if any. With it, Listen keeps waiting while no listed server
 	// responds.
 	ListedWait string
@@ -106,20 +77,11 @@ type Config struct {
 	// Backup configures scheduled backups; an empty destination disables them. SetBackup changes it.
 	Backup options.Backup
 
-	// ConfigHash and Version are reported unchanged in /_status/stores.
-	ConfigHash, Version string
+	// ConfigHash is reported unchanged in /_status/stores.
+	ConfigHash string
 	// RunningConfig, if set, returns the configuration for /_status/stores. It must not block.
 	RunningConfig func() *api.RunningConfig
 
-	// Reload reloads the configuration, for /v1/agent/reload; nil if that is not supported.
-	Reload func(context.Context) error
-
-	// Stop makes the process exit gracefully, for /v1/agent/leave; nil if that is not supported.
-	Stop func()
-
-	// RetryWindow is how long a request waits for a leader and is retried across elections; 7 s by default, like Consul's
-	// rpc_hold_timeout.
-	RetryWindow time.Duration
 	// Locality is the node's location as comma-separated KEY=VALUE pairs, from the widest to the narrowest.
 	Locality string
 	// LeaderPlacement configures automatic leadership transfers. SetLeaderPlacement changes it.
@@ -130,8 +92,6 @@ type Config struct {
 	// ExpectACLs is a sign that the cluster may use ACLs although Restrictions does not enable them, such as a host agent, which
 	// writes no acl block. NoACLs states that it uses none. Both matter only until the node has heard from its cluster.
 	ExpectACLs, NoACLs bool
-	// Restrictions limit what clients may do, in addition to the cluster's ACL settings.
-	Restrictions authz.Restrictions
 	// ServersByNodeID is wiring.Config.ServersByNodeID.
 	ServersByNodeID bool
 	// TTLChecksOnly makes a server refuse the registration of checks that use the network or run a command.
@@ -140,18 +100,8 @@ type Config struct {
 	Definitions Definitions
 	// ScriptChecks enables script checks.
 	ScriptChecks ScriptChecks
-	// ConfigProblems are reported unchanged in /_status/stores.
-	ConfigProblems []api.Problem
-	// HostProblems returns further problems for /_status/stores. It must not block, and may be nil.
-	HostProblems func() []api.Problem
-	// Times limit the durations that clients may request.
-	Times request.Times
-	// Limits restrict memory, data, connections and request rates.
-	Limits Limits
 	// Timing holds raft's timeouts.
 	Timing Timing
-	// Gossip configures the node's membership in the gossip pool; nil disables gossip.
-	Gossip *Gossip
 	// MaxSyncDefault is storage.max_sync_duration unless the cluster sets it (HOLDFAST_ENGINE_MAX_SYNC_DURATION_DEFAULT). 0
 	// means 20 s, or 40 s with failover.
 	MaxSyncDefault time.Duration
@@ -164,26 +114,10 @@ type Config struct {
 	// AbortRepair, when closed, cancels that wait and the repair, but no other part of Start. It may be nil.
 	AbortRepair <-chan struct{}
 
-	// Options holds the engine options that have no field above; the others are ignored here. A new option needs no
-	// field in Config. options.Default returns the default of one that is unset.
-	Options options.Options
-
-	// Logger receives the node's log; nil discards it.
-	Logger hclog.Logger
-	// Network listens and dials; TCP by default.
-	Network Network
-	// ListenHTTP opens a listener of the HTTP API on host:port; TCP by default.
-	ListenHTTP func(address string) (net.Listener, error)
-	// ListenDNS, if set, opens a stream listener for DNS on host:port, in place of the UDP and TCP sockets.
-	ListenDNS func(address string) (net.Listener, error)
-	// Security, if set, adds TLS to Network and opens HTTPSAddress.
-	Security Security
 	// Issuer, if set with Security, lets client nodes obtain certificates from this server with a token.
 	Issuer Issuer
 	// Disks open logs; the operating system's by default.
 	Disks Disks
-	// TimeOfDay is the clock for the times that enter the log, such as those of the history of keys; time.Now by default.
-	TimeOfDay func() time.Time
 }
 
 // The modes of Failover.
@@ -484,16 +418,7 @@ func (c *Config) frontend() frontend.Options {
 	if len(c.Stores) > 0 {
 		dir = c.Stores[0].Path
 	}
-	return frontend.Options{
-		Node: c.Node, NodeID: c.NodeID, ClusterID: c.ClusterID, Version: c.Version, Datacenter: c.Datacenter, Servers: c.Servers,
-		ServerAddress: c.serverAddress(), AdvertiseAddress: c.AdvertiseAddress, HTTPAddress: c.HTTPAddress, HTTPSAddress: c.HTTPSAddress,
-		Limits: c.Limits, RetryWindow: c.RetryWindow, LoadBalancer: c.LoadBalancer, Listeners: c.Listeners,
-		HTTPHosts: c.HTTPHosts, DisableFastPath: c.DisableHTTPFastPath, DNSAddress: c.DNSAddress, Domain: c.Domain, DNS: c.DNS,
-		Restrictions: c.restrictions(), MetricNames: c.metricNames(), MetricsTo: c.metricReceivers(),
-		ConfigProblems: c.ConfigProblems, HostProblems: c.HostProblems, TimeOfDay: c.TimeOfDay,
-		Gossip: c.Gossip, StateDir: dir, WAN: c.WAN, Network: c.Network, ListenHTTP: c.ListenHTTP, ListenDNS: c.ListenDNS,
-		Security: c.Security, Times: c.Times, Reload: c.Reload, Stop: c.Stop, Logger: c.Logger,
-	}
+	return frontend.Options{Shared: c.Shared, ServerAddress: c.serverAddress(), StateDir: dir}
 }
 
 // assumesNoACLs reports whether a client node or a waiting server assumes that ACLs are disabled until it has heard from its

@@ -386,7 +386,6 @@ func StartClient(cfg Config, dir string) (*Client, error) {
 		Options: cfg.frontend(), Cluster: cfg.Cluster, RequiredDatacenter: datacenter,
 		ConfigHash: cfg.ConfigHash, Dir: dir, OwnerToken: cfg.OwnerToken, AssumeNoACLs: cfg.assumesNoACLs(),
 		RunningConfig: cfg.RunningConfig, Definitions: cfg.Definitions, Scripts: cfg.ScriptChecks, NodeTLS: cfg.checkTLS(),
-		ConsulAgent: cfg.Options.ConsulAgent,
 	})
 }
 

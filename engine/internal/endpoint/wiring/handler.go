@@ -41,15 +41,14 @@ import (
 
 // Config configures the HTTP API. Backend and Access are required. A route whose optional part is nil responds with 501.
 type Config struct {
+	Common
+
 	Backend Backend
 	// Access resolves tokens. Restrictions apply in addition to it.
-	Access       authz.Access
-	Restrictions authz.Restrictions
+	Access authz.Access
 	// Hosts are the names, without port, that are accepted in the Host header in addition to IP addresses and
 	// localhost. "*" allows any name.
 	Hosts []string
-	// Times limits the durations that clients may request.
-	Times request.Times
 	// Admission limits clients; nil imposes no limits.
 	Admission *admission.Controller
 	// Cache shares responses between requests, and Usage reports who uses the node. If either is nil, the handler has its own.
@@ -59,9 +58,7 @@ type Config struct {
 	// Stopping is closed to terminate streaming responses.
 	Stopping <-chan struct{}
 
-	// Datacenter is the name of the local datacenter, dc1 by default. As in Consul, it is converted to lower case.
-	// Datacenters are the others that ?dc may select.
-	Datacenter  string
+	// Datacenters are the other datacenters that ?dc may select.
 	Datacenters request.Datacenters
 	// Addresses and GossipPort are reported in /v1/agent/self.
 	Addresses  agenthttp.Addresses
@@ -72,15 +69,13 @@ type Config struct {
 	ServersByNodeID bool
 
 	// The optional parts, with the routes that they serve.
-	Metrics, Prometheus http.Handler                // /v1/agent/metrics, as JSON and for ?format=prometheus
-	Console             http.Handler                // /ui, which responds with 404 without it
-	Surveyor            *clusterstatus.Surveyor     // /_status/cluster
-	Services            *localstate.Agent           // the node's own services and checks
-	Reload              func(context.Context) error // /v1/agent/reload
-	Stop                func()                      // /v1/agent/leave; it shuts the process down gracefully
-	Drainer             agenthttp.Drainer           // /v1/agent/drain
-	Diagnostics         agenthttp.Diagnoser         // /v1/agent/diagnostics
-	Explainer           explainhttp.Explainer       // /v1/agent/explain
+	Metrics, Prometheus http.Handler            // /v1/agent/metrics, as JSON and for ?format=prometheus
+	Console             http.Handler            // /ui, which responds with 404 without it
+	Surveyor            *clusterstatus.Surveyor // /_status/cluster
+	Services            *localstate.Agent       // the node's own services and checks
+	Drainer             agenthttp.Drainer       // /v1/agent/drain
+	Diagnostics         agenthttp.Diagnoser     // /v1/agent/diagnostics
+	Explainer           explainhttp.Explainer   // /v1/agent/explain
 
 	// These are set on a client node. Relay serves every route that the node does not serve itself, and Views serves reads of
 	// services and watched keys.
@@ -134,6 +129,7 @@ func NewServer(cfg Config) *http.Server {
 
 // NewHandler returns the whole API as one handler.
 func NewHandler(cfg Config) http.Handler {
+	cfg.Restrictions = cfg.restrictions()
 	if cfg.Cache == nil {
 		cfg.Cache = memo.New(memo.Config{})
 	}

@@ -33,7 +33,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
@@ -63,8 +62,6 @@ type Options struct {
 	OwnerToken func(secret string) bool
 	// AssumeNoACLs lets the node assume that ACLs are disabled until it has heard from its cluster.
 	AssumeNoACLs bool
-	// ConsulAgent is the agent that the node replaces, or the zero value.
-	ConsulAgent options.ConsulAgent
 }
 
 // Client is a client node. It holds no data, takes part in gossip, and serves the whole API by relaying requests to the

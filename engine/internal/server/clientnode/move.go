@@ -15,7 +15,7 @@ import (
 
 // openMove puts the node in front of a running Consul agent, if it has one and its move is not over.
 func (c *Client) openMove() error {
-	o := c.cfg.ConsulAgent
+	o := c.cfg.Common.Options.ConsulAgent
 	if !o.Running() {
 		return nil
 	}
@@ -46,7 +46,7 @@ func (c *Client) openMove() error {
 
 // adoptServices starts to follow the move, or imports the state of a stopped agent.
 func (c *Client) adoptServices() error {
-	o := c.cfg.ConsulAgent
+	o := c.cfg.Common.Options.ConsulAgent
 	cfg := consulagent.Config{DataDir: o.DataDir, Services: c.services, Tokens: &c.cfg.Restrictions.ACL, Logger: c.log.Named("move")}
 	switch {
 	case c.move != nil:

@@ -14,7 +14,6 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"net"
 	"net/http"
 	"sync"
 	"sync/atomic"
@@ -25,10 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/presented"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/alignedtick"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/diagnostics"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
@@ -49,55 +45,6 @@ var ErrFailed = errors.New("the engine failed")
 
 // ErrOtherCluster stops a node that has not failed, but must start again to join another cluster.
 var ErrOtherCluster = errors.New("this node restarts to join another cluster")
-
-// Options configure a Frontend. Addresses are host:port.
-type Options struct {
-	Node, NodeID, ClusterID, Version, Datacenter string
-	// Servers may connect to the server port for raft and forwarding.
-	Servers []contract.Server
-	// TimeOfDay is the clock that servers compare; time.Now by default.
-	TimeOfDay func() time.Time
-
-	ServerAddress, AdvertiseAddress string
-	HTTPAddress, HTTPSAddress       string
-	Listeners                       Listeners
-	// HTTPHosts are the names, other than loopback names, that clients may use for HTTPAddress.
-	HTTPHosts       []string
-	DisableFastPath bool
-	// DNSAddress is empty if the node serves no DNS.
-	DNSAddress, Domain string
-	DNS                dnsserver.Options
-	Gossip             *Gossip     // nil without gossip
-	WAN                *wan.Config // nil without a WAN port
-	// StateDir is the directory that StartGossip will get.
-	StateDir string
-
-	LoadBalancer LoadBalancer
-
-	// Limits must have their defaults. Relays means that the node relays requests to servers.
-	Limits admission.Limits
-	Relays bool
-	// RetryWindow is how long a write waits for its turn.
-	RetryWindow time.Duration
-
-	Network    peernet.Network
-	ListenHTTP func(address string) (net.Listener, error) // nil for TCP
-	ListenDNS  func(address string) (net.Listener, error) // nil for UDP and TCP
-	Security   peernet.Security                           // nil without TLS
-
-	Restrictions   authz.Restrictions
-	MetricNames    telemetry.Names
-	MetricsTo      telemetry.Receivers
-	ConfigProblems []api.Problem // for Problems
-	// HostProblems returns the current problems of the process around the node, from memory. It may be nil.
-	HostProblems func() []api.Problem
-
-	// Times, Reload and Stop are as in wiring.Config.
-	Times  request.Times
-	Reload func(context.Context) error
-	Stop   func()
-	Logger hclog.Logger
-}
 
 // A Frontend owns every listener and connection of a node.
 type Frontend struct {
@@ -123,8 +70,9 @@ type Frontend struct {
 
 	unopened unopened
 
-	findings   clusterstatus.Gauges
-	statusView atomic.Pointer[func() clusterstatus.View] // nil until the API is served
+	metricNames telemetry.Names
+	findings    clusterstatus.Gauges
+	statusView  atomic.Pointer[func() clusterstatus.View] // nil until the API is served
 
 	// Set during the start. The loop that retries DNS also adds to dns.
 	http                []webServer
@@ -155,7 +103,8 @@ func New(o Options) *Frontend {
 		opts: o, log: o.Logger, done: make(chan struct{}), cache: newCache(telemetry.Process()),
 		admit: admission.NewController(o.Limits, o.RetryWindow, o.Logger),
 	}
-	f.opts.MetricNames.Computed = f.readFindings
+	f.metricNames = o.metricNames()
+	f.metricNames.Computed = f.readFindings
 	f.clients = presented.New(o.Logger)
 	f.wan = f.newWAN()
 	f.usage = usage.New(f.Budget())
@@ -165,7 +114,7 @@ func New(o Options) *Frontend {
 		Ledger: f.Budget(), Gate: f.admit.Gate(), Descriptors: capacity.OpenFiles(),
 		Address: o.AdvertiseAddress, OnCopy: f.Fail, TimeOfDay: o.TimeOfDay,
 	}))
-	metrics := func() http.Handler { return telemetry.Process().PrometheusWith(f.opts.MetricNames) }
+	metrics := func() http.Handler { return telemetry.Process().PrometheusWith(f.metricNames) }
 	f.support = diagnostics.New(diagnostics.Config{Node: o.Node, Log: o.Logger, Metrics: metrics, Mux: f.mux})
 	f.drainer.ctx, f.drainer.cancel = context.WithCancel(context.Background())
 	return f

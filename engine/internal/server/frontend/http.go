@@ -44,7 +44,7 @@ func (f *Frontend) openAPI(cfg wiring.Config) error {
 		f.conns.observe(telemetry.Process())
 	})
 	f.wg.Go(func() {
-		telemetry.Process().Push(f.Draining(), f.opts.MetricsTo, f.opts.MetricNames, f.log.Named("telemetry"))
+		telemetry.Process().Push(f.Draining(), f.opts.metricReceivers(), f.metricNames, f.log.Named("telemetry"))
 	})
 	return f.serveBalancer(cfg)
 }
@@ -83,9 +83,8 @@ func (f *Frontend) newHTTP(cfg wiring.Config, anyHost bool) *http.Server {
 // withCommon completes cfg with what all nodes have in common.
 func (f *Frontend) withCommon(cfg wiring.Config, anyHost bool) wiring.Config {
 	o, metrics := &f.opts, telemetry.Process()
-	cfg.Logger, cfg.Metrics, cfg.Prometheus = f.log.Named("http"), metrics.JSONWith(o.MetricNames), metrics.PrometheusWith(o.MetricNames)
-	cfg.Datacenter, cfg.Times, cfg.Reload, cfg.Stop, cfg.Stopping = o.Datacenter, o.Times, o.Reload, o.Stop, f.Draining().Done()
-	cfg.Restrictions = o.Restrictions
+	cfg.Logger, cfg.Metrics, cfg.Prometheus = f.log.Named("http"), metrics.JSONWith(f.metricNames), metrics.PrometheusWith(f.metricNames)
+	cfg.Common, cfg.Stopping = o.Common, f.Draining().Done()
 	cfg.Addresses = agenthttp.Addresses{Server: o.AdvertiseAddress, DNS: o.DNSAddress, Domain: o.Domain}
 	_, cfg.GossipPort, _ = net.SplitHostPort(o.Listeners.Gossip) // empty without that listener
 	cfg.Hosts = append(loopbackNames(), o.HTTPHosts...)
@@ -120,7 +119,7 @@ type webServer interface {
 
 // withFastPath puts the fast path for short requests in front of s, unless it is disabled.
 func withFastPath(cfg *Options, s *http.Server) *fastpath.Server {
-	if cfg.DisableFastPath {
+	if cfg.DisableHTTPFastPath {
 		return fastpath.New(s, nil) // only for the State and the Account of its connections
 	}
 	return fastpath.New(s, routes.Brief)

@@ -19,7 +19,7 @@ func TestHTTPServerOptions(t *testing.T) {
 		standard bool
 	}{
 		"default":      {Options{}, false},
-		"no fast path": {Options{DisableFastPath: true}, true},
+		"no fast path": {Options{DisableHTTPFastPath: true}, true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			var standard atomic.Bool
