@@ -44,7 +44,7 @@ var layers = []string{
 	"internal/command/...",
 	"internal/cluster/...",
 	"hostagent/...",
-	"engine/node",
+	"engine/node engine/offline",
 	"engine/internal/server/...",
 	"engine/console engine/internal/endpoint/...",
 	"engine/internal/features/...",

@@ -12,7 +12,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/resolver"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/clientnode"
@@ -94,28 +93,13 @@ type Route = routes.Route
 // Routes returns every route of the HTTP API except the console.
 func Routes() []Route { return routes.All() }
 
-type (
-	// Client is a client node: it holds no data, and relays requests to the servers.
-	Client = clientnode.Client
-	// A Founding is the cluster that a server bootstraps or joins.
-	Founding = bootstrap.Founding
-	// KnownServers is the content of ServersFile.
-	KnownServers = bootstrap.KnownServers
-)
+// Client is a client node: it holds no data, and relays requests to the servers.
+type Client = clientnode.Client
 
-// Files in the directory of a node's first store.
-const (
-	// ServersFile lists the servers that a node has discovered, if its configuration does not name them all.
-	ServersFile = bootstrap.ServersFile
-	// ResetFile holds the reset index that allows ACLs to be bootstrapped again.
-	ResetFile = resolver.ResetFile
-)
-
-// SaveServers writes the ServersFile of a store.
-func SaveServers(store string, k KnownServers) error { return bootstrap.SaveServers(store, k) }
-
-// SavedServers reads the ServersFile of a store. It returns no servers if the file does not exist.
-func SavedServers(store string) (k KnownServers, err error) { return bootstrap.SavedServers(store) }
+// SavedServers reads the bootstrap.ServersFile of a store. It returns no servers if the file does not exist.
+func SavedServers(store string) (k bootstrap.KnownServers, err error) {
+	return bootstrap.SavedServers(store)
+}
 
 // DNSOptions are Consul's dns_config, recursors and alt_domain. The zero value has Consul's defaults.
 type DNSOptions = dnsserver.Options
@@ -135,12 +119,8 @@ var (
 	ErrCutOff = contract.ErrCutOff
 	// ErrNoSession is returned by RenewSession if the session does not exist or has been invalidated.
 	ErrNoSession = contract.ErrNoSession
-	// ErrBusy is returned by Apply and Read if a queue is full. The request had no effect.
-	ErrBusy = contract.ErrBusy
 	// ErrQuota is returned by Apply for a command that would add data beyond Limits.DataQuota. It had no effect.
 	ErrQuota = admission.ErrQuota
-	// ErrStopping is returned for requests that a shutdown interrupts.
-	ErrStopping = contract.ErrStopping
 	// ErrLogDamaged is returned by Start if an entry of the log cannot be read, or a file of a partition is corrupt and was
 	// not repaired. In that case the error also wraps a *vfs.CorruptError.
 	ErrLogDamaged = contract.ErrLogDamaged

@@ -24,7 +24,7 @@ var _ wiring.Server = (*Node)(nil)
 // resends the command with the same ID, so that it is applied once.
 //
 // Errors: ErrNoLeader if no leader received it within the retry window, ErrOutcomeUnknown if one did and never responded,
-// ErrBusy, ErrStopping, kv.ErrInvalid, or ctx's error, after which the command may still be applied.
+// contract.ErrBusy, contract.ErrStopping, kv.ErrInvalid, or ctx's error, after which the command may still be applied.
 func (n *Node) Apply(ctx context.Context, partition string, cmd kv.Command) (kv.Result, error) {
 	p, err := n.partition(partition)
 	if err != nil {

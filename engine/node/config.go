@@ -52,7 +52,7 @@ type Config struct {
 	// ListedWait is the wait that ListedClusterID has returned, if any. With it, Listen keeps waiting while no listed server
 	// responds.
 	ListedWait string
-	// FindServers makes the node maintain that list from the raft configuration and gossip. See Listen.
+	// FindServers makes the node maintain Servers from the raft configuration and gossip. See Listen.
 	FindServers bool
 	// BootstrapExpect is, with FindServers, the number of servers that have bootstrapped the cluster, or 0 if it is not configured.
 	BootstrapExpect int

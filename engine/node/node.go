@@ -68,9 +68,9 @@ type Node struct {
 	writes      console.Latency // of this node's clients
 	differences bootstrap.Differences
 	serversMu   sync.Mutex // held while the list of servers changes
-	saved       []Server   // the content of ServersFile; for loadServers, and then for updateServers
+	saved       []Server   // the content of bootstrap.ServersFile; for loadServers, and then for updateServers
 
-	former  []Server // those in ServersFile at the start
+	former  []Server // those in bootstrap.ServersFile at the start
 	claimed bool     // likewise, its Claimed
 
 	doubtedClaim atomic.Pointer[doubtedClaim] // the latest claim that lacked evidence

@@ -34,7 +34,7 @@ type Pending struct {
 	stop     context.CancelFunc // ends the search
 	searched chan struct{}      // closed when the search has ended
 	found    chan struct{}      // closed if it was successful
-	founding Founding           // set before found is closed
+	founding bootstrap.Founding // set before found is closed
 }
 
 // Listen opens the listeners of a server whose first store belongs to no cluster (see store.Identity.ClusterID).
@@ -103,7 +103,7 @@ func (p *Pending) startSearch(expect int) pending.Search {
 		self.Authenticates = p.front.AuthenticatesPeers
 		gatherer := bootstrap.NewGatherer(p.front.Mux(), self, expect)
 		search = gatherer
-		run = func(ctx context.Context) (Founding, error) { return gatherer.Run(ctx, cfg.joinAddresses) }
+		run = func(ctx context.Context) (bootstrap.Founding, error) { return gatherer.Run(ctx, cfg.joinAddresses) }
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	p.stop, p.searched = stop, make(chan struct{})
@@ -158,7 +158,7 @@ func (p *Pending) status(since time.Time) api.NodeStores {
 func (p *Pending) Found() <-chan struct{} { return p.found }
 
 // Founding returns that cluster, once Found is closed.
-func (p *Pending) Founding() Founding { return p.founding }
+func (p *Pending) Founding() bootstrap.Founding { return p.founding }
 
 // Start assigns the stores to the cluster that was found, and starts the server there as the function Start does. nodeID
 // replaces Config.NodeID. After an error, the server is shut down.
@@ -170,7 +170,7 @@ func (p *Pending) Start(ctx context.Context, nodeID string) (*Node, error) {
 	defer cancel()
 	err := p.release(closing)
 	if err == nil && cfg.FindServers { // first, or a restart could take the server for the only one
-		err = SaveServers(cfg.Stores[0].Path, KnownServers{Servers: f.Servers, Joins: f.Joins})
+		err = bootstrap.SaveServers(cfg.Stores[0].Path, bootstrap.KnownServers{Servers: f.Servers, Joins: f.Joins})
 	}
 	for _, s := range cfg.Stores {
 		if err == nil {

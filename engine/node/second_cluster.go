@@ -182,13 +182,13 @@ func (c *Config) enterClaimant() error {
 
 // setSecondClusterAside gives the stores of a stopped server to the cluster that has claimed it. It deletes nothing.
 func setSecondClusterAside(cfg Config, claim *divergence.Claim) error {
-	known := KnownServers{Joins: true, Claimed: true}
+	known := bootstrap.KnownServers{Joins: true, Claimed: true}
 	for _, name := range slices.Sorted(maps.Keys(claim.Servers)) {
 		known.Servers = append(known.Servers, Server{Name: name, Address: claim.Servers[name], Voter: true})
 	}
 	aside := "second-cluster-" + damage.Stamp(time.Now())
 	n := &Node{cfg: cfg, log: cfg.Logger}
-	err := stores.Transfer(n.storeOptions(), claim.ClusterID, aside, func() error { return SaveServers(cfg.Stores[0].Path, known) })
+	err := stores.Transfer(n.storeOptions(), claim.ClusterID, aside, func() error { return bootstrap.SaveServers(cfg.Stores[0].Path, known) })
 	if err == nil {
 		n.log.Warn("set the unused log of a second cluster aside: this server rejoins its former cluster", "cluster_id", claim.ClusterID, "kept_in", filepath.Join(cfg.Stores[0].Path, aside))
 	}

@@ -52,7 +52,7 @@ func (n *Node) replaceServers(was, next []Server) bool {
 	return true
 }
 
-// loadServers reads ServersFile.
+// loadServers reads bootstrap.ServersFile.
 func (n *Node) loadServers() error {
 	if !n.cfg.FindServers {
 		return nil
@@ -178,7 +178,7 @@ func (n *Node) updateServers(time.Time) {
 		Self: n.cfg.Node, Raft: config, Members: members, Now: n.cfg.TimeOfDay(), ReconnectTimeout: n.cfg.reconnectTimeout(),
 	})
 	if !bootstrap.SameServers(found, n.saved) { // durable before it is used
-		if err := SaveServers(n.cfg.Stores[0].Path, KnownServers{Servers: found, Claimed: n.claimed}); err != nil {
+		if err := bootstrap.SaveServers(n.cfg.Stores[0].Path, bootstrap.KnownServers{Servers: found, Claimed: n.claimed}); err != nil {
 			n.log.Warn("could not save the list of servers, so it is unchanged", "error", err)
 			return
 		}

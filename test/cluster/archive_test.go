@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -26,10 +27,10 @@ func save(ctx context.Context, n *node.Node, partition string, how node.Consiste
 }
 
 // keysOf verifies an archive and returns its metadata and keys.
-func keysOf(t *testing.T, archive []byte) (*node.ArchiveMeta, map[string]bool) {
+func keysOf(t *testing.T, archive []byte) (*offline.ArchiveMeta, map[string]bool) {
 	t.Helper()
 	keys := map[string]bool{}
-	m, err := node.ReadArchive(bytes.NewReader(archive), func(name string, _ int) { keys[name] = true })
+	m, err := offline.ReadArchive(bytes.NewReader(archive), func(name string, _ int) { keys[name] = true })
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +120,7 @@ func TestArchiveWithoutLeader(t *testing.T) {
 		if _, _, err := save(t.Context(), c.Node(alone), "", node.Default); !errors.Is(err, node.ErrNoLeader) {
 			t.Errorf("got %v", err)
 		}
-		stale := func() *node.ArchiveMeta {
+		stale := func() *offline.ArchiveMeta {
 			t.Helper()
 			b, meta, err := save(t.Context(), c.Node(alone), "", node.Stale)
 			if err != nil {

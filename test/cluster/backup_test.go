@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
@@ -122,7 +123,7 @@ func TestBackupsOutliveTheirLineage(t *testing.T) {
 			c.Start("a")
 			Eventually(t, "one backup of each lineage", func() error {
 				status := c.Node("a").Stores().Backup
-				all, err := node.Backups(t.Context(), to, "test", c.id)
+				all, err := offline.Backups(t.Context(), to, "test", c.id)
 				if err == nil && (len(all) != i+1 || status.Count != 1 || !status.NextAt.After(time.Now())) {
 					err = fmt.Errorf("backups %v, status %+v", all, status)
 				}

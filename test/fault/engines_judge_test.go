@@ -19,7 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 )
 
 // These limits allow for a busy machine.
@@ -178,7 +178,7 @@ func (es *engines) verifyBackups(history string) error {
 				found++
 			}
 		}
-		if _, err := node.ReadArchive(bytes.NewReader(b), count); err != nil {
+		if _, err := offline.ReadArchive(bytes.NewReader(b), count); err != nil {
 			es.Fail("backup %s: %v", file, err)
 			return nil
 		}

@@ -11,7 +11,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 )
 
 // TestSalvage salvages the stores of TestStores.
@@ -25,7 +25,7 @@ func checkSalvage(t *testing.T, r release) {
 		t.Run(backend, func(t *testing.T) {
 			dir := t.TempDir()
 			unpack(t, r.path(t, "store-"+backend+".tar.gz"), dir)
-			found, err := node.Salvage(t.Context(), node.SalvageOptions{Paths: []string{filepath.Join(dir, "data")}})
+			found, err := offline.Salvage(t.Context(), offline.SalvageOptions{Paths: []string{filepath.Join(dir, "data")}})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -34,7 +34,7 @@ func checkSalvage(t *testing.T, r release) {
 				t.Fatalf("%+v: %v", found.Partitions[0], err)
 			}
 			got := map[string]string{}
-			_, err = node.ReadArchiveKeys(bytes.NewReader(archive.Bytes()), "default", func(e *kv.Entry, _ bool) { got[e.Key] = string(e.Value) })
+			_, err = offline.ReadArchiveKeys(bytes.NewReader(archive.Bytes()), "default", func(e *kv.Entry, _ bool) { got[e.Key] = string(e.Value) })
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
@@ -165,13 +166,13 @@ func readTree(t *testing.T, dir string) map[string][]byte {
 	return files
 }
 
-func optionsFor(dir string) node.SalvageOptions {
-	return node.SalvageOptions{Paths: []string{filepath.Join(dir, storeDir)}, Sides: []string{filepath.Join(dir, sideDir)}}
+func optionsFor(dir string) offline.SalvageOptions {
+	return offline.SalvageOptions{Paths: []string{filepath.Join(dir, storeDir)}, Sides: []string{filepath.Join(dir, sideDir)}}
 }
 
 // salvage salvages an unpacked image, and checks that it only reads and that the archive is a true state. A fault of a whole disk
 // affects only the other calls, so this covers those faults too.
-func (im *image) salvage(t *testing.T, dir string, o node.SalvageOptions) *node.SalvagedPartition {
+func (im *image) salvage(t *testing.T, dir string, o offline.SalvageOptions) *offline.SalvagedPartition {
 	t.Helper()
 	defer iohook.Install(dir, func(call iohook.Call) error {
 		if call.Op != iohook.Read {
@@ -179,7 +180,7 @@ func (im *image) salvage(t *testing.T, dir string, o node.SalvageOptions) *node.
 		}
 		return errors.Join(baddisk.ReadOnly.Refusal(call), baddisk.CheckReadCall(call))
 	})()
-	found, err := node.Salvage(t.Context(), o)
+	found, err := offline.Salvage(t.Context(), o)
 	must(t, err)
 	p := found.Partitions[0]
 	t.Logf("index %d of %d; entry %d, missing %v, end known %v, damage %v", p.Index, im.last, p.Entry, p.Missing, p.EndKnown, p.Damage)
@@ -187,7 +188,7 @@ func (im *image) salvage(t *testing.T, dir string, o node.SalvageOptions) *node.
 		return p
 	}
 	got := map[string]write{}
-	meta, err := node.ReadArchiveKeys(archiveOf(t, found), "default", func(e *kv.Entry, _ bool) {
+	meta, err := offline.ReadArchiveKeys(archiveOf(t, found), "default", func(e *kv.Entry, _ bool) {
 		got[e.Key] = write{e.ModifyIndex, e.Key, string(e.Value)}
 	})
 	must(t, err)
@@ -200,7 +201,7 @@ func (im *image) salvage(t *testing.T, dir string, o node.SalvageOptions) *node.
 	return p
 }
 
-func archiveOf(t *testing.T, found *node.Salvaged) *bytes.Reader {
+func archiveOf(t *testing.T, found *offline.Salvaged) *bytes.Reader {
 	t.Helper()
 	var archive bytes.Buffer
 	must(t, found.WriteArchive(&archive))

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
@@ -24,7 +25,7 @@ import (
 func TestMissingSideDisk(t *testing.T) {
 	im := imageOf(t, baddisk.WAL)
 	dir := im.unpack(t)
-	p := im.salvage(t, dir, node.SalvageOptions{Paths: optionsFor(dir).Paths})
+	p := im.salvage(t, dir, offline.SalvageOptions{Paths: optionsFor(dir).Paths})
 	if p.EndKnown || !p.JournalMissing || p.Index < im.logged {
 		t.Errorf("got %+v", p)
 	}
@@ -80,7 +81,7 @@ func TestMissingPermissionIsNotDamage(t *testing.T) {
 				}
 				return nil
 			})
-			_, err := node.Salvage(t.Context(), optionsFor(dir))
+			_, err := offline.Salvage(t.Context(), optionsFor(dir))
 			remove()
 			if !errors.Is(err, syscall.EACCES) {
 				t.Errorf("%s, %s: %v", backend, suffix, err)
@@ -101,7 +102,7 @@ func TestSetAsideWithJournal(t *testing.T) {
 	must(t, os.Rename(journal, journal+".corrupt-"+stamp))
 	must(t, os.Mkdir(partition, 0o700))
 	o := optionsFor(dir)
-	found, err := node.Salvage(t.Context(), o)
+	found, err := offline.Salvage(t.Context(), o)
 	must(t, err)
 	if !found.Empty() || !slices.Equal(found.SetAside, []string{aside}) {
 		t.Errorf("the store yields %+v", found.Report)
@@ -134,7 +135,7 @@ func TestPartitionsAreRestored(t *testing.T) {
 			must(t, err)
 			for _, name := range partitions {
 				var got string
-				_, err = node.ReadArchiveKeys(strings.NewReader(saved.String()), name, func(e *kv.Entry, _ bool) { got = string(e.Value) })
+				_, err = offline.ReadArchiveKeys(strings.NewReader(saved.String()), name, func(e *kv.Entry, _ bool) { got = string(e.Value) })
 				if err != nil || got != value+name {
 					t.Fatalf("%s has %q in %s: %v", server, got, name, err)
 				}
@@ -143,15 +144,15 @@ func TestPartitionsAreRestored(t *testing.T) {
 		put("old")
 		wantAt("a", "old")
 		stores := c.Config("a").Stores
-		o := node.SalvageOptions{Paths: []string{stores[1].Path, stores[0].Path}}
-		if _, err := node.Salvage(t.Context(), o); !errors.Is(err, store.ErrLocked) {
+		o := offline.SalvageOptions{Paths: []string{stores[1].Path, stores[0].Path}}
+		if _, err := offline.Salvage(t.Context(), o); !errors.Is(err, store.ErrLocked) {
 			t.Fatalf("a running server: %v", err)
 		}
 		c.Stop("a")
 		must(t, os.WriteFile(filepath.Join(stores[0].Path, "raft/default/diverged.json"), []byte(`{"version": 1}`), 0o600))
 		put("new")
 
-		found, err := node.Salvage(t.Context(), o)
+		found, err := offline.Salvage(t.Context(), o)
 		must(t, err)
 		if p := found.Partitions[0]; !found.Complete || !p.Quarantined || p.Unconfirmed.Len() != p.Entry {
 			t.Errorf("got %+v", p)
@@ -160,7 +161,7 @@ func TestPartitionsAreRestored(t *testing.T) {
 		wantAt("c", "old")
 
 		must(t, store.Rewrite(stores[1].Path, store.Identity{ClusterID: "another"}))
-		if _, err := node.Salvage(t.Context(), o); err == nil {
+		if _, err := offline.Salvage(t.Context(), o); err == nil {
 			t.Error("it combines the stores of two clusters")
 		}
 	})

@@ -19,7 +19,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
 )
 
@@ -233,7 +233,7 @@ func (w *world) judgeBackups() {
 			if err != nil {
 				return err
 			}
-			meta, err := node.ReadArchive(bytes.NewReader(b), nil)
+			meta, err := offline.ReadArchive(bytes.NewReader(b), nil)
 			if err != nil {
 				w.Fail("backup %s: %v", file, err)
 				return nil

@@ -11,7 +11,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
@@ -55,7 +55,7 @@ func (d *Destination) List(ctx context.Context, t *command.Target) (options.Back
 	if _, refused := options.ParseDestination(b.Destination); refused != nil {
 		return b, nil, command.Usage("-from: %s. %s", refused.Why, refused.Next)
 	}
-	all, err := node.Backups(ctx, b, cluster, clusterID)
+	all, err := offline.Backups(ctx, b, cluster, clusterID)
 	return b, all, err
 }
 
@@ -66,7 +66,7 @@ var recoveryInName = regexp.MustCompile(`-r[0-9a-f]{8}$`)
 // same bootstrap of one cluster, because after a total loss the newest backup may be that of an empty cluster.
 func Latest(all []api.BackupFile) (string, error) {
 	if len(all) == 0 {
-		return "", fmt.Errorf("%w: the destination has no backups", node.ErrNoBackup)
+		return "", fmt.Errorf("%w: the destination has no backups", offline.ErrNoBackup)
 	}
 	cluster := func(f api.BackupFile) string {
 		return recoveryInName.ReplaceAllString(f.Name[:strings.LastIndexByte(f.Name, '-')], "")

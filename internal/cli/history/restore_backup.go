@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/archive"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
@@ -83,7 +84,7 @@ func (f *backupFlags) fetch(ctx context.Context, t *command.Target, point api.KV
 		return "", fmt.Errorf("%w; download it with holdfast snapshot fetch, and use -from-snapshot", err)
 	}
 	file := filepath.Join(dir, name)
-	_, err = node.FetchEncryptedBackup(ctx, destination, name, file, string(id))
+	_, err = offline.FetchEncryptedBackup(ctx, destination, name, file, string(id))
 	return file, err
 }
 
@@ -99,7 +100,7 @@ func (f *backupFlags) read(ctx context.Context, env *command.Env, name string, p
 	}
 	s := &backupSource{point: point, notes: env.Stderr, keys: map[string]*api.KVVersion{}}
 	partition := cmp.Or(point.Partition, node.PartitionName(0))
-	m, err := node.ReadArchiveKeys(command.Interruptible(ctx, plain), partition, func(e *kv.Entry, locked bool) {
+	m, err := offline.ReadArchiveKeys(command.Interruptible(ctx, plain), partition, func(e *kv.Entry, locked bool) {
 		if s.selects(e.Key) {
 			s.keys[e.Key] = &api.KVVersion{Value: bytes.Clone(e.Value), Flags: e.Flags, ModifyIndex: e.ModifyIndex, Locked: locked}
 		}

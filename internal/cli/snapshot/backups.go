@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/archive"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
@@ -99,8 +99,8 @@ func (o *backupFiles) fetch(ctx context.Context, args []string) error {
 			return err
 		}
 	}
-	m, err := untilInterrupted(ctx, func(ctx context.Context) (*node.ArchiveMeta, error) {
-		return node.FetchEncryptedBackup(ctx, b, name, args[len(args)-1], string(id))
+	m, err := untilInterrupted(ctx, func(ctx context.Context) (*offline.ArchiveMeta, error) {
+		return offline.FetchEncryptedBackup(ctx, b, name, args[len(args)-1], string(id))
 	})
 	if err != nil {
 		return err

@@ -13,7 +13,7 @@ import (
 	"strings"
 	"text/tabwriter"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/archive"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
@@ -49,7 +49,7 @@ type snapshotInspect struct {
 
 // inspected is the output of snapshot inspect, with the field names of Consul's JSON.
 type inspected struct {
-	Meta        *node.ArchiveMeta
+	Meta        *offline.ArchiveMeta
 	Stats       []amount
 	StatsKV     []amount `json:",omitempty"`
 	TotalSize   int64

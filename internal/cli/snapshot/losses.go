@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
@@ -44,7 +44,7 @@ func (l *losses) describe(partition string, restored int64) string {
 }
 
 // surveyLosses describes the writes that a restore discards.
-func (o *snapshotRestore) surveyLosses(ctx context.Context, c *api.Client, m *node.ArchiveMeta) ([]string, error) {
+func (o *snapshotRestore) surveyLosses(ctx context.Context, c *api.Client, m *offline.ArchiveMeta) ([]string, error) {
 	lines := []string{fmt.Sprintf("The snapshot of the cluster %s was saved at %s.", m.Cluster, m.Created.UTC().Format(time.RFC3339))}
 	cluster, err := c.Stores(ctx)
 	if err != nil {

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/archive"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
@@ -158,7 +159,7 @@ func (e restoreEffects) restoresTokens() bool {
 
 // inspect gathers the facts for restoreEffects. It tolerates failed queries, because they need operator:read and a
 // restore does not.
-func (o *snapshotRestore) inspect(ctx context.Context, c *api.Client, m *node.ArchiveMeta) restoreEffects {
+func (o *snapshotRestore) inspect(ctx context.Context, c *api.Client, m *offline.ArchiveMeta) restoreEffects {
 	e := restoreEffects{otherCluster: o.otherCluster}
 	if s, err := c.Settings(ctx); err == nil {
 		e.aclEnabled = s.Settings[kv.SettingACL]

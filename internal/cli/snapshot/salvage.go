@@ -15,7 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -77,7 +77,7 @@ func (o *snapshotSalvage) run(ctx context.Context, args []string) error {
 		return err
 	}
 	printable.Fprintf(o.env.Stderr, "Reading %s\n", strings.Join(paths, ", "))
-	found, err := node.Salvage(ctx, node.SalvageOptions{Paths: paths, Sides: o.sides, File: file})
+	found, err := offline.Salvage(ctx, offline.SalvageOptions{Paths: paths, Sides: o.sides, File: file})
 	if err != nil {
 		return command.Refuse(err.Error(), salvageAdvice(err))
 	}
@@ -87,8 +87,8 @@ func (o *snapshotSalvage) run(ctx context.Context, args []string) error {
 			Next: "Keep the store. Salvage another server's store or data that was set aside, or restore a backup.",
 		})
 	}
-	_, err = untilInterrupted(ctx, func(ctx context.Context) (*node.ArchiveMeta, error) {
-		return node.SaveEncryptedArchive(ctx, file, recipients, found.WriteArchive)
+	_, err = untilInterrupted(ctx, func(ctx context.Context) (*offline.ArchiveMeta, error) {
+		return offline.SaveEncryptedArchive(ctx, file, recipients, found.WriteArchive)
 	})
 	if err != nil {
 		return err
@@ -104,7 +104,7 @@ func (o *snapshotSalvage) run(ctx context.Context, args []string) error {
 	return nil
 }
 
-func (o *snapshotSalvage) print(found *node.Salvaged) error {
+func (o *snapshotSalvage) print(found *offline.Salvaged) error {
 	if o.json {
 		return command.PrintJSON(o.env.Stdout, found.Report)
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
 )
@@ -18,7 +19,7 @@ import (
 // maxListedChanges limits the omitted changes of ACLs, and those of other data, that the text of a report names.
 const maxListedChanges = 20
 
-func printSalvaged(w io.Writer, found *node.Salvaged) {
+func printSalvaged(w io.Writer, found *offline.Salvaged) {
 	if found.ClusterID != "" {
 		printable.Fprintf(w, "Node %s of the cluster %s (%s)\n\n", found.Node, found.Cluster, found.ClusterID)
 	}
@@ -44,7 +45,7 @@ func printSalvaged(w io.Writer, found *node.Salvaged) {
 // partitionLines prints the report on one partition.
 type partitionLines struct {
 	w io.Writer
-	p *node.SalvagedPartition
+	p *offline.SalvagedPartition
 }
 
 func (l partitionLines) line(label, format string, args ...any) {
@@ -118,7 +119,7 @@ func (l partitionLines) printWarnings() {
 }
 
 // describeSalvage describes a snapshot that holdfast snapshot salvage has written.
-func describeSalvage(m *node.ArchiveMeta) string {
+func describeSalvage(m *offline.ArchiveMeta) string {
 	text := "This snapshot was salvaged from one server's files. Other servers may have had later writes and ACL changes."
 	if m.Incomplete {
 		text = "This snapshot was salvaged from damaged files, and may lack acknowledged writes, including ACL changes that revoked access."

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
@@ -64,8 +64,8 @@ func (o *snapshotSave) run(ctx context.Context, file string) error {
 	if o.stale {
 		read.Consistency = api.Stale
 	}
-	m, err := untilInterrupted(ctx, func(ctx context.Context) (*node.ArchiveMeta, error) {
-		return node.SaveEncryptedArchive(ctx, file, recipients, func(w io.Writer) error { return c.SaveSnapshot(ctx, w, read) })
+	m, err := untilInterrupted(ctx, func(ctx context.Context) (*offline.ArchiveMeta, error) {
+		return offline.SaveEncryptedArchive(ctx, file, recipients, func(w io.Writer) error { return c.SaveSnapshot(ctx, w, read) })
 	})
 	if err != nil {
 		return err
@@ -95,7 +95,7 @@ func (o *snapshotSave) warnOfPlaintext(ctx context.Context, c *api.Client, file 
 
 // untilInterrupted calls archive with a context that SIGINT and SIGTERM cancel, so that an interruption leaves no
 // partial file.
-func untilInterrupted(ctx context.Context, archive func(context.Context) (*node.ArchiveMeta, error)) (*node.ArchiveMeta, error) {
+func untilInterrupted(ctx context.Context, archive func(context.Context) (*offline.ArchiveMeta, error)) (*offline.ArchiveMeta, error) {
 	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	m, err := archive(ctx)
@@ -106,7 +106,7 @@ func untilInterrupted(ctx context.Context, archive func(context.Context) (*node.
 }
 
 // ageOf describes how stale a snapshot is.
-func ageOf(m *node.ArchiveMeta) string {
+func ageOf(m *offline.ArchiveMeta) string {
 	heard := time.Duration(m.LastContact) * time.Millisecond
 	switch {
 	case m.Salvaged:

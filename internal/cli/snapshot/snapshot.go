@@ -10,7 +10,7 @@ import (
 	"io"
 	"os"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/archive"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
@@ -58,7 +58,7 @@ corrupt or incomplete.
 
 // readSnapshot reads and verifies the whole file that is the command's only argument. If key is not nil, it is called
 // with each key and its size.
-func readSnapshot(ctx context.Context, args []string, identity archive.IdentityFile, key func(name string, size int)) (*node.ArchiveMeta, error) {
+func readSnapshot(ctx context.Context, args []string, identity archive.IdentityFile, key func(name string, size int)) (*offline.ArchiveMeta, error) {
 	if len(args) != 1 {
 		return nil, command.Usage("expected one FILE, got %d", len(args))
 	}
@@ -72,13 +72,13 @@ func readSnapshot(ctx context.Context, args []string, identity archive.IdentityF
 }
 
 // checkSnapshot verifies a file, and returns its plaintext.
-func checkSnapshot(ctx context.Context, f *os.File, identity archive.IdentityFile, key func(name string, size int)) (*node.ArchiveMeta, *io.SectionReader, error) {
+func checkSnapshot(ctx context.Context, f *os.File, identity archive.IdentityFile, key func(name string, size int)) (*offline.ArchiveMeta, *io.SectionReader, error) {
 	plain, err := identity.Decrypt(f)
 	if err != nil {
 		return nil, nil, err
 	}
 	file := command.Interruptible(ctx, plain)
-	m, err := node.ReadArchive(file, key)
+	m, err := offline.ReadArchive(file, key)
 	if err != nil && isConsulFile(file) {
 		return nil, nil, &agentapi.Error{What: f.Name() + " cannot be read", Why: "it is a Consul snapshot", Next: "Load it with `holdfast import`.", Err: err}
 	}

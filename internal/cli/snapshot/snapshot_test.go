@@ -11,7 +11,7 @@ import (
 	"path/filepath"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 )
 
 // A truncated download must leave the previous file intact and no other file behind, whether or not the transfer
@@ -23,8 +23,8 @@ func TestSaveCutOff(t *testing.T) {
 	}
 	dir := t.TempDir()
 	name := filepath.Join(dir, "backup.snap")
-	save := func(b []byte, end error) (*node.ArchiveMeta, error) {
-		return node.SaveArchive(t.Context(), name, func(w io.Writer) error {
+	save := func(b []byte, end error) (*offline.ArchiveMeta, error) {
+		return offline.SaveArchive(t.Context(), name, func(w io.Writer) error {
 			_, err := w.Write(b)
 			return errors.Join(err, end)
 		})

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 )
 
@@ -19,7 +19,7 @@ const maxListedTokens = 20
 
 // surveyTokens describes the tokens that a restore of the archive makes valid.
 func (o *snapshotRestore) surveyTokens(ctx context.Context, c *api.Client, archive io.Reader) ([]string, error) {
-	saved, err := node.ReadArchiveTokens(archive)
+	saved, err := offline.ReadArchiveTokens(archive)
 	if err != nil {
 		return nil, err
 	}

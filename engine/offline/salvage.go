@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package node
+package offline
 
 import (
 	"context"
@@ -18,5 +18,5 @@ type (
 	SalvagedPartition = salvage.Partition
 )
 
-// Salvage reads what is intact in the stores of a stopped server, and changes nothing in them. It needs no node.
+// Salvage reads what is intact in the stores of a stopped server, and changes nothing in them.
 func Salvage(ctx context.Context, o SalvageOptions) (*Salvaged, error) { return salvage.Read(ctx, o) }
