@@ -61,7 +61,7 @@ ifneq ($(PACKAGES),)
 else
 	@packages=$$($(call tested,$(FULL_TAGS),$(SLOWEST_FULL) ./...,$(ALONE) $(RACE_ONLY))); \
 	  $(LAZY_GC) $(call go_test,$(FULL_TAGS),$(ISOLATED) -p $(JOBS) $$packages)
-	@$(call go_test,$(FULL_TAGS),$(ALONE))
+	@$(call go_test,$(FULL_TAGS),$(ISOLATED) $(ALONE))
 	@CGO_ENABLED=1 $(call go_test,,-race -short $(RACE_CORE))
 	@cd test/clients && $(call go_test,$(FULL_TAGS),$(ISOLATED) ./...)
 	@$(GO) -C tools/platforms run . $(CURDIR) $(filter-out $(PLATFORMS),$(ALL_PLATFORMS))

@@ -29,7 +29,7 @@ type authorities struct {
 
 func authoritiesFile(d pki.Dir) string { return filepath.Join(string(d), "authorities.crt") }
 
-// readAuthorities returns the authorities that a node has stored. It learns them again if the file is damaged.
+// readAuthorities returns the authorities that a node has stored. It learns them again if the file is damaged or unreadable.
 func readAuthorities(d pki.Dir) (all authority.List, err error) {
 	certs, err := pki.ReadCerts(authoritiesFile(d))
 	for _, cert := range certs {

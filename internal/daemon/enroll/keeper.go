@@ -86,7 +86,7 @@ func Start(ctx context.Context, o Options) (*Keeper, error) {
 		return nil, err
 	}
 	if k.known.list, err = readAuthorities(o.Dir); err != nil {
-		return nil, err
+		o.Logger.Warn("cannot read the enrollment authorities: this node trusts none until a server sends them", "error", err)
 	}
 	k.recallServerCheck()
 	if k.renew = k.load(nil, nil) == nil; k.renew {
@@ -124,6 +124,8 @@ func (k *Keeper) openKey() error {
 		if key, err = pki.NewKey(); err == nil {
 			err = pki.WriteKey(files.Key, key)
 		}
+	} else if failedRead(err) != nil {
+		return fmt.Errorf("reading the key of this node: %w: if that persists, delete the file, and the node enrolls with a new key", err)
 	}
 	if err != nil {
 		return err
@@ -137,20 +139,24 @@ func (k *Keeper) openKey() error {
 	return err
 }
 
-// isCloned reports whether the stored certificate is another node's. It returns an error only for a failed read.
+// isCloned reports whether the stored certificate is another node's. It fails only if the CAs cannot be read, because
+// without the stored ones the node would trust a retired CA again.
 func (k *Keeper) isCloned() (bool, error) {
-	certs, err := pki.ReadCerts(k.opts.Dir.Node().Cert)
-	if err != nil {
-		return false, failedRead(err)
-	}
 	var cas []*x509.Certificate
 	for _, path := range []string{k.opts.Dir.CA(), k.opts.CAFile} {
 		t, err := k.opts.TLS.Scope.LoadTrust(path, k.identity.Cluster, time.Now())
 		if err == nil {
 			cas = append(cas, t.CAs...)
 		} else if failedRead(err) != nil {
-			return false, err
+			return false, fmt.Errorf("reading the CAs of this node: %w: if that persists, replace the file with the cluster's current CA certificate", err)
 		}
+	}
+	certs, err := pki.ReadCerts(k.opts.Dir.Node().Cert)
+	if failedRead(err) != nil {
+		k.opts.Logger.Warn("cannot read the certificate: if that persists, this node requests another for the same key", "error", err)
+	}
+	if err != nil {
+		return false, nil //nolint:nilerr // only a certificate that was read justifies a new key
 	}
 	id, _, _ := k.opts.TLS.Scope.Identify(certs[0], cas) // an error yields the zero identity, which also counts as another node's
 	return id.Name != k.identity.Name || id.Cluster != "" && k.identity.Cluster != "" && id.Cluster != k.identity.Cluster, nil

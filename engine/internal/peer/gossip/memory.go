@@ -16,10 +16,13 @@ import (
 //
 //	{"version": 1, "left": false, "members": [{"name": "b", "address": "10.0.0.2:8300"}], "obeys_outgoing": true}
 //
-// It is replaced atomically. A corrupt file is treated as missing. One that cannot be read is not replaced.
+// It is replaced atomically. A corrupt file is treated as missing. So is one that the pool still cannot read after memoryRetries.
 const MemoryFile = "members.json"
 
 const memoryVersion = 1
+
+// memoryRetries is how often the pool repeats a failed read of MemoryFile, at intervals of Config.Probe.
+const memoryRetries = 30
 
 // On a client node, the directory may not exist yet.
 var memoryFile = statefile.File[savedMembers]{

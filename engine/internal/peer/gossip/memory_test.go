@@ -72,3 +72,28 @@ func TestUnreadableMemoryIsNotMissing(t *testing.T) {
 		}
 	})
 }
+
+func TestMemoryThatStaysUnreadableIsReplaced(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		dir := t.TempDir()
+		if err := memoryFile.Save(dir, savedMembers{Members: []Seed{{"b", "127.0.0.2:8300"}}}); err != nil {
+			t.Fatal(err)
+		}
+		heal := iohook.Install(dir, func(c iohook.Call) error {
+			if c.Op == iohook.Read {
+				return syscall.EIO
+			}
+			return nil
+		})
+		p := &Pool{cfg: Config{Dir: dir, Probe: time.Second}, log: hclog.NewNullLogger(), stop: make(chan struct{}), dirty: make(chan struct{}, 1)}
+		p.memberSet.Store(&memberSet{members: []Member{{Name: "c", Address: "127.0.0.3:8300", Status: Alive}}})
+		p.dirty <- struct{}{}
+		go p.saveMembers()
+		defer close(p.stop)
+		synctest.Sleep((memoryRetries + 1) * time.Second)
+		heal()
+		if got, err := RememberedAddresses(dir, false); err != nil || !cmp.Equal(got, []string{"127.0.0.3:8300"}) {
+			t.Errorf("the file has %v, %v, want the current member", got, err)
+		}
+	})
+}

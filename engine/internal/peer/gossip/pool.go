@@ -418,7 +418,7 @@ func (p *Pool) saveMembers() {
 	if err != nil {
 		p.log.Warn("cannot read the saved member list: using the configured addresses to discover members", "error", err)
 	}
-	for err != nil && !statefile.IsUnusable(err) { // the file may be intact, so it must not be replaced
+	for i := 0; i < memoryRetries && err != nil && !statefile.IsUnusable(err); i++ { // the file may be intact
 		p.known.Store(&savedMembers{})
 		if !p.pause(p.cfg.Probe) {
 			return

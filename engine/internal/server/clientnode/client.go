@@ -91,7 +91,7 @@ type Client struct {
 
 	joined      atomic.Pointer[string]       // the address of the last JoinCluster
 	retry       chan struct{}                // from JoinCluster to run; depth 1; never closed
-	remembered  []string                     // the members' addresses from before the start
+	remembered  []string                     // the members' addresses from before the start; only with AwaitJoin
 	known       atomic.Pointer[knownCluster] // the node's cluster; only run changes it, and only before it tracks the servers
 	doubt       atomic.Pointer[doubt]        // about another cluster that the last survey has found
 	refused     chan struct{}                // from dial to watchForRebuild; depth 1; never closed

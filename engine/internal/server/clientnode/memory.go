@@ -17,7 +17,7 @@ import (
 )
 
 // recallCluster reads knownFile, and makes the servers of any other cluster refuse the node. It fails if a file
-// cannot be read, because a node that has forgotten its cluster would join any.
+// that the node needs cannot be read, because a node that has forgotten its cluster would join any.
 func (c *Client) recallCluster() error {
 	known, err := readKnown(c.cfg.Dir)
 	switch {
@@ -26,9 +26,10 @@ func (c *Client) recallCluster() error {
 	case err != nil:
 		return fmt.Errorf("reading the cluster of this node: %w: if that persists, delete the file, and the node relies on retry_join", err)
 	}
-	c.remembered, err = gossip.RememberedAddresses(c.cfg.Dir, c.cfg.Gossip.RejoinAfterLeave)
-	if err != nil {
-		return err
+	if c.cfg.Gossip.AwaitJoin { // otherwise only the pool reads the file, and it warns about a failure
+		if c.remembered, err = gossip.RememberedAddresses(c.cfg.Dir, c.cfg.Gossip.RejoinAfterLeave); err != nil {
+			return err
+		}
 	}
 	c.saved = known
 	if known.ServedAt.After(c.started) { // the clock was set back
