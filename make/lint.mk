@@ -36,7 +36,7 @@ generate: $(TOFU) $(BIN)/tfplugindocs ## write what follows from the code: the r
 	@$(RUN_TESTS) '^TestGeneratedOptionValues$$' ./internal/resources/cluster/model -update
 	@$(RUN_TESTS) '^TestRefused$$' ./internal/cluster/config/file -rewrite
 	@$(RUN_TESTS) '^TestRouteDecisions$$' ./engine/internal/endpoint/routes -update
-	@$(RUN_TESTS) '^TestRouteLatencyKinds$$' ./engine/internal/server/frontend -update
+	@$(RUN_TESTS) '^TestRouteLatencyKinds$$' ./engine/internal/server/httpmetrics -update
 	@$(RUN_TESTS) '^TestRouteResponses$$' ./test/cluster -update
 	@$(RUN_TESTS) '^TestGenerated$$' ./examples/modules -update
 	@$(RUN_TESTS) '^TestGenerated$$' ./examples/monitoring -update

@@ -34,6 +34,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/clientnode"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnssource"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/links"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
@@ -242,7 +243,7 @@ func (n *Node) start(ctx context.Context, clock *stores.Deadline, listening bool
 	handlers.Wrap = links.Config{Server: n, Views: n.views, Addresses: n.clusterAddresses, OnMove: n.timeline.RecordMove, Draining: n.front.Draining()}.Wrap
 	n.front.ServeRelayed(handlers, n.views, first.members.Lineage, n.access.Enforcement)
 	n.front.Mux().Serve()
-	n.front.StartDNS(n.front.LocalNames(first, n.closed, n.access, handlers.Datacenters))
+	n.front.StartDNS(dnssource.Local(n.front.DNSNode(), first, n.closed, n.access, handlers.Datacenters))
 	close(started)
 	n.log.Info("engine started", "node", cfg.Node, "cluster", cfg.Cluster, "server", cfg.serverAddress(), "http", n.HTTPAddr(), "https", n.HTTPSAddr(), "stores", len(n.partitions))
 	return nil

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/enrollment"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/hostinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/pending"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
@@ -130,7 +131,7 @@ func (p *Pending) serve(search pending.Search) (err error) {
 		Self:    contract.Member{Node: cfg.Node, NodeID: cfg.NodeID, Address: cfg.AdvertiseAddress, Version: cfg.Version, Alive: true},
 		Search:  search,
 		Status:  func() api.NodeStores { return p.status(since) },
-		Machine: func() agenthttp.Host { return frontend.Host(cfg.Stores[0].Path, 0, 0) },
+		Machine: func() agenthttp.Host { return hostinfo.Describe(cfg.Stores[0].Path, 0, 0) },
 	}
 	p.front.ServeDiagnostics(server.Status, func() []contract.Server { return cfg.Servers })
 	access := &pending.Access{Node: cfg.Node, Config: cfg.Restrictions.ACL, AssumeNoACLs: cfg.assumesNoACLs(), OwnerToken: cfg.OwnerToken}

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/hostinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
@@ -163,7 +163,7 @@ func (n *Node) PeerContact(partition, server string) time.Time {
 // Host implements wiring.Server. It reads only the kernel's memory, so it works while every disk hangs.
 func (n *Node) Host() agenthttp.Host {
 	total, free := n.partitions[0].Log().Size()
-	return frontend.Host(n.cfg.Stores[0].Path, total, free)
+	return hostinfo.Describe(n.cfg.Stores[0].Path, total, free)
 }
 
 // measure sets the gauges, and compares raft's servers with gossip's. It reads memory only, so it continues while every disk hangs.

@@ -40,7 +40,7 @@ var oddPaths = strings.Fields(`/ /ui /ui/x /v1/x /v1/kv /v1/txn/ /v1/queryx /v1/
 	/v1/acl/token/selfx /v1/acl/token/x/clone /v1/acl/policy/x/clone /v1/kv/x/clone /v1/kv//v1/operator/x`)
 
 // TestRouteDecisions records how every layer treats each route and method. Review a change of the golden file as a
-// change of access control. frontend.TestRouteLatencyKinds reads the requests from it.
+// change of access control. httpmetrics.TestRouteLatencyKinds reads the requests from it.
 func TestRouteDecisions(t *testing.T) {
 	var got strings.Builder
 	record := func(path string, methods ...string) {

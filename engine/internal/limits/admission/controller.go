@@ -4,7 +4,7 @@
 // Package admission decides which requests a node accepts, so that no client can exhaust it or starve the others.
 // docs/reference/limits.md describes the limits for users.
 //
-//	connection  package frontend admits it to the ledger as a Conn, which also charges its headers
+//	connection  package conntable admits it to the ledger as a Conn, which also charges its headers
 //	stream      a request on the multiplexed connection of a client node has a Conn of its own (stream.go)
 //	request     Controller.Handler: request rates, and the memory and the work of the body, the wait and the response
 //	write       Controller.Write: each client's share of the writes in flight

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/hostinfo"
 )
 
 var _ wiring.Client = (*Client)(nil)
@@ -58,4 +58,4 @@ func (c *Client) Ready() error {
 func (c *Client) Gossip() *gossip.Pool { return c.front.Gossip() }
 
 // Host implements wiring.Client.
-func (c *Client) Host() agenthttp.Host { return frontend.Host("", 0, 0) }
+func (c *Client) Host() agenthttp.Host { return hostinfo.Describe("", 0, 0) }

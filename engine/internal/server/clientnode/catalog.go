@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnssource"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -28,7 +29,7 @@ import (
 // descriptor until started is closed.
 func (c *Client) openServices(started <-chan struct{}) error {
 	cluster := []string{"cluster:8500"} // the relay chooses the server
-	c.front.StartDNS(c.front.ViewNames(c.views, dnsserver.Remote{Transport: dnsRequests{c.access}}))
+	c.front.StartDNS(dnssource.Views(c.front.DNSNode(), c.views, dnsserver.Remote{Transport: dnsRequests{c.access}}))
 	own := &ownRequests{relay: c.relay}
 	servers, err := api.New(api.Config{Addresses: cluster, HTTPClient: &http.Client{Transport: own}})
 	if err != nil {

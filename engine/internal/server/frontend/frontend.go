@@ -2,8 +2,8 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package frontend is the part of a node that faces the network, for servers and client nodes alike: the server port,
-// the listeners of the HTTP API with their connection limit and draining, DNS, gossip, and the relays to other
-// datacenters. It also holds the node's first failure, because that closes its sockets.
+// the listeners of the HTTP API with their draining, DNS, gossip, and the relays to other datacenters.
+// It also holds the node's first failure, because that closes its sockets.
 //
 // It contains no routes (package routes) and does not know whether requests are served locally or relayed.
 package frontend
@@ -34,6 +34,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/wan"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/balancer"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/conntable"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/capacity"
@@ -52,7 +53,7 @@ type Frontend struct {
 	log     hclog.Logger
 	sockets peernet.ConnSet
 	mux     *peernet.Mux
-	conns   *connTable
+	conns   *conntable.Table
 	admit   *admission.Controller
 	cache   *memo.Cache
 	usage   *usage.Meter
@@ -97,8 +98,8 @@ type Frontend struct {
 
 // New returns a Frontend that listens nowhere yet. The caller must call Drain and Close, inside Stop.
 func New(o Options) *Frontend {
-	files := divideDescriptors(capacity.OpenFiles())
-	o.Limits.Descriptors = min(cmp.Or(o.Limits.Descriptors, math.MaxInt), files.clients)
+	files := conntable.DivideDescriptors(capacity.OpenFiles())
+	o.Limits.Descriptors = min(cmp.Or(o.Limits.Descriptors, math.MaxInt), files.Clients)
 	f := &Frontend{
 		opts: o, log: o.Logger, done: make(chan struct{}), cache: newCache(telemetry.Process()),
 		admit: admission.NewController(o.Limits, o.RetryWindow, o.Logger),
@@ -108,7 +109,7 @@ func New(o Options) *Frontend {
 	f.clients = presented.New(o.Logger)
 	f.wan = f.newWAN()
 	f.usage = usage.New(f.Budget())
-	f.conns = newConnTable(f.admit, o.Limits, files.spare)
+	f.conns = conntable.New(f.admit, o.Limits, files.Spare)
 	f.mux = peernet.NewMux(f.withKey(peernet.Options{
 		Node: o.Node, ClusterID: o.ClusterID, Servers: o.Servers, Network: f.sockets.Network(o.Network), Security: o.Security, Revoker: f.refuseRevoked, Logger: o.Logger,
 		Ledger: f.Budget(), Gate: f.admit.Gate(), Descriptors: capacity.OpenFiles(),

@@ -30,7 +30,7 @@ func (f *Frontend) watchClient(conn *tls.Conn) {
 	if len(chains) == 0 || slices.ContainsFunc(f.certificates(), func(own certificate) bool { return own.cert.Equal(chains[0][0]) }) {
 		return
 	}
-	f.conns.onRelease(conn, f.clients.Accepted(chains, conn.RemoteAddr()))
+	f.conns.OnRelease(conn, f.clients.Accepted(chains, conn.RemoteAddr()))
 }
 
 // clientCAs returns the CAs that HTTPS currently accepts, or nil.

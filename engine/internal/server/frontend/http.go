@@ -16,7 +16,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/conntable"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/fastpath"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/httpmetrics"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 )
 
@@ -41,7 +43,7 @@ func (f *Frontend) openAPI(cfg wiring.Config) error {
 	f.Every(time.Second, func(now time.Time) {
 		f.checkCertificates(logged, now)
 		f.usage.Observe(telemetry.Process())
-		f.conns.observe(telemetry.Process())
+		f.conns.Observe(telemetry.Process())
 	})
 	f.wg.Go(func() {
 		telemetry.Process().Push(f.Draining(), f.opts.metricReceivers(), f.metricNames, f.log.Named("telemetry"))
@@ -53,7 +55,7 @@ func (f *Frontend) openAPI(cfg wiring.Config) error {
 func (f *Frontend) serveClients(cfg wiring.Config, ln net.Listener, anyHost bool) {
 	s := f.newHTTP(cfg, anyHost)
 	s.Handler = f.balancer.CloseWhileDraining(s.Handler)
-	f.conns.attach(s, false)
+	f.conns.Attach(s, false)
 	var server *fastpath.Server
 	if cfg.Relay != nil { // it streams responses and uses requests after the handler returns, which the fast path does not allow
 		server = fastpath.New(s, nil)
@@ -76,7 +78,7 @@ func (f *Frontend) newHTTP(cfg wiring.Config, anyHost bool) *http.Server {
 		build := func(next wiring.Config) http.Handler { return wiring.NewHandler(f.withCommon(next, anyHost)) }
 		s.Handler = f.handover.wrap(s.Handler, build, f.Draining().Done())
 	}
-	s.Handler = f.drainer.wrap(timed(telemetry.Process(), countFailures(telemetry.Process(), s.Handler)))
+	s.Handler = f.drainer.wrap(httpmetrics.Timed(telemetry.Process(), httpmetrics.CountFailures(telemetry.Process(), s.Handler)))
 	return s
 }
 
@@ -173,14 +175,14 @@ func (d *drainer) wrap(next http.Handler) http.Handler {
 }
 
 // drain waits until all clients have left or are idle, at most for drainLimit.
-func (d *drainer) drain(clients *connTable) {
+func (d *drainer) drain(clients *conntable.Table) {
 	d.draining.Store(true)
 	d.cancel()
 	tick := time.NewTicker(5 * time.Millisecond)
 	defer tick.Stop()
 	start := time.Now()
-	for clients.hasClients() && time.Since(start) < drainLimit {
-		if now := <-tick.C; now.Sub(start) >= drainQuiet && clients.quiet(now.Add(-drainQuiet)) {
+	for clients.HasClients() && time.Since(start) < drainLimit {
+		if now := <-tick.C; now.Sub(start) >= drainQuiet && clients.Quiet(now.Add(-drainQuiet)) {
 			return
 		}
 	}

@@ -110,7 +110,7 @@ func (f *Frontend) listenAPI(cfg wiring.Config) error {
 	}
 	if ln := f.opts.Listeners.InProcess; ln != nil {
 		s := f.newHTTP(cfg, true)
-		f.conns.attach(s, false)
+		f.conns.Attach(s, false)
 		f.serve(fastpath.New(s, nil), f.sockets.Listen(ln))
 	}
 	return nil

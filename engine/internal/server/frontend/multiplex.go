@@ -13,6 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/conntable"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/httpstream"
 )
 
 // A multiplexedConn is a client node's connection that carries streams. It is charged until it is closed.
@@ -39,11 +41,11 @@ func (c *multiplexedConn) Close() error {
 // withStreams returns a handler for plain that lets client nodes upgrade their connections. next serves all other requests,
 // and the streams of upgraded connections, with the timeouts of plain.
 func (f *Frontend) withStreams(plain *http.Server, next http.Handler) http.Handler {
-	s := relay.NewStreamServer(streamHandler(next, plain.ReadTimeout, plain.WriteTimeout))
+	s := relay.NewStreamServer(httpstream.Handler(next, plain.ReadTimeout, plain.WriteTimeout))
 	s.IdleTimeout = plain.IdleTimeout
 	s.ErrorLog = plain.ErrorLog
 	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		offered, _ := unwrap(conn)
+		offered, _ := conntable.Unwrap(conn)
 		upgraded, _ := offered.(*multiplexedConn) // nothing else is offered
 		ctx = relay.WithReceived(ctx, &upgraded.received)
 		return admission.WithConn(peernet.ConnContext(ctx, conn), upgraded.account)
@@ -65,7 +67,7 @@ func (f *Frontend) withStreams(plain *http.Server, next http.Handler) http.Handl
 		if err != nil {
 			panic(http.ErrAbortHandler) // the connection is broken
 		}
-		release := sync.OnceFunc(func() { f.conns.release(conn) })
+		release := sync.OnceFunc(func() { f.conns.Release(conn) })
 		ln.Offer(&multiplexedConn{Conn: conn, account: account, release: release}, peernet.Caller(r.Context()))
 	})
 }

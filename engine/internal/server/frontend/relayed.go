@@ -76,7 +76,7 @@ func (f *Frontend) ServeRelayed(cfg wiring.Config, views *publisher.Publisher, l
 	s := f.newHTTP(cfg, true)
 	api := s.Handler
 	s.ConnContext = peernet.ConnContext
-	f.conns.attach(s, true)
+	f.conns.Attach(s, true)
 	telemetry.Process().ConsulCount("rpc.request", 0)
 	relayed := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		id, _ := json.Marshal(lineageOf()) // strings only

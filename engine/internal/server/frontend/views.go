@@ -35,7 +35,7 @@ func (f *Frontend) serveViews(w http.ResponseWriter, r *http.Request, views *pub
 	}
 	node := peernet.Caller(r.Context())
 	go func() { // the handler returns, so that the HTTP server frees the buffers of the connection
-		defer f.conns.release(conn)
+		defer f.conns.Release(conn)
 		defer conn.Close()
 		defer func() { // as in a handler: the client node would send the same request to the next server
 			if v := recover(); v != nil {

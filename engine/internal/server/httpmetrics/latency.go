@@ -1,7 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package frontend
+// Package httpmetrics measures the requests of the HTTP API by kind: how long they take, and how many fail. The labels are
+// fixed, so clients cannot create series.
+package httpmetrics
 
 import (
 	"net/http"
@@ -54,8 +56,8 @@ func kindOf(r *http.Request) requestKind {
 	return otherRequest
 }
 
-// timed measures how long next takes for each request, including the wait for admission.
-func timed(metrics *telemetry.Sink, next http.Handler) http.Handler {
+// Timed measures how long next takes for each request, including the wait for admission.
+func Timed(metrics *telemetry.Sink, next http.Handler) http.Handler {
 	var series [len(kindNames)]*telemetry.Series
 	for kind, name := range kindNames {
 		series[kind] = metrics.Sample("http.request", telemetry.Label{Name: "kind", Value: name})

@@ -1,7 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package frontend
+// Package conntable tracks the open connections of a node's HTTP API. It admits each one to the ledger, limits those of one
+// address, and tells a node that drains whether its clients have left. It also divides the file descriptors of the process.
+package conntable
 
 import (
 	"context"
@@ -29,22 +31,22 @@ const (
 	memoryPerSpare = 4 << 20
 )
 
-// descriptors is the division of a process's file descriptors. The other ports may use up to half of the reserve, and a quarter
+// Descriptors is the division of a process's file descriptors. The other ports may use up to half of the reserve, and a quarter
 // remains for disks and raft.
-type descriptors struct {
-	clients int // what the ledger divides
-	spare   int // for connections above a limit, which serve one request
+type Descriptors struct {
+	Clients int // what the ledger divides
+	Spare   int // for connections above a limit, which serve one request
 }
 
-// divideDescriptors divides a limit of open files.
-func divideDescriptors(files int) descriptors {
+// DivideDescriptors divides a limit of open files.
+func DivideDescriptors(files int) Descriptors {
 	reserved := max(minReserved, files/reservedShare)
-	return descriptors{clients: max(files-reserved, 1), spare: reserved / 4}
+	return Descriptors{Clients: max(files-reserved, 1), Spare: reserved / 4}
 }
 
-// A connTable has the open connections of the HTTP API, from clients and from client nodes. It gives each its account, and counts
+// A Table has the open connections of the HTTP API, from clients and from client nodes. It gives each its account, and counts
 // those of an address. The ledger decides which ones stay.
-type connTable struct {
+type Table struct {
 	controller  *admission.Controller
 	limits      admission.Limits
 	spare       *budget.Cap
@@ -64,11 +66,12 @@ type clientConn struct {
 	closed  func() // may be nil; guarded by the table's lock
 }
 
-func newConnTable(controller *admission.Controller, limits admission.Limits, spare int) *connTable {
+// New returns an empty table. At most spare connections above a limit are accepted, for one request each.
+func New(controller *admission.Controller, limits admission.Limits, spare int) *Table {
 	if limits.Memory > 0 {
 		spare = min(spare, int(max(limits.Memory/memoryPerSpare, 1)))
 	}
-	t := &connTable{controller: controller, limits: limits, spare: controller.NewSpareConns(spare)}
+	t := &Table{controller: controller, limits: limits, spare: controller.NewSpareConns(spare)}
 	t.addressFull = &admission.Refusal{
 		Limit: admission.MaxConnsPerClient, Severity: budget.Policy,
 		Why:  fmt.Sprintf("an address has reached the limit of %d connections per client", limits.MaxConnsPerClient),
@@ -79,9 +82,9 @@ func newConnTable(controller *admission.Controller, limits admission.Limits, spa
 	return t
 }
 
-// attach enters the connections of a server, which must then be passed to fastpath.New. relayed means that they come from client
+// Attach enters the connections of a server, which must then be passed to fastpath.New. relayed means that they come from client
 // nodes.
-func (t *connTable) attach(s *http.Server, relayed bool) {
+func (t *Table) Attach(s *http.Server, relayed bool) {
 	next := s.ConnContext
 	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
 		if next != nil {
@@ -98,22 +101,22 @@ func (t *connTable) attach(s *http.Server, relayed bool) {
 		case !ok: // its TLS handshake has failed, and net/http only reports that
 		case state == http.StateNew && fast.Account == nil: // net/http repeats the state after a handover
 			t.add(fast, relayed)
-		case state == http.StateHijacked && relayed: // it carries views or streams until release
+		case state == http.StateHijacked && relayed: // it carries views or streams until Release
 			t.find(fast.Conn).Hijacked()
 		case state == http.StateClosed || state == http.StateHijacked:
-			t.release(fast)
+			t.Release(fast)
 		}
 	}
 }
 
-func (t *connTable) find(conn net.Conn) *clientConn {
+func (t *Table) find(conn net.Conn) *clientConn {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return t.mu.conns[conn]
 }
 
-// onRelease calls closed once the table no longer has a connection.
-func (t *connTable) onRelease(conn net.Conn, closed func()) {
+// OnRelease calls closed once the table no longer has a connection.
+func (t *Table) OnRelease(conn net.Conn, closed func()) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if cc := t.mu.conns[conn]; cc != nil {
@@ -124,8 +127,8 @@ func (t *connTable) onRelease(conn net.Conn, closed func()) {
 }
 
 // add admits a new connection.
-func (t *connTable) add(fast *fastpath.Conn, relayed bool) {
-	raw, secured := unwrap(fast.Conn)
+func (t *Table) add(fast *fastpath.Conn, relayed bool) {
+	raw, secured := Unwrap(fast.Conn)
 	cc := &clientConn{Conn: admission.Conn{
 		Peer: budget.Remote(fast.RemoteAddr().String()), Relayed: relayed, Secured: secured || relayed, State: &fast.State, Controller: t.controller,
 		Disconnect: func() { _ = raw.Close() }, // its user sees the error
@@ -138,7 +141,7 @@ func (t *connTable) add(fast *fastpath.Conn, relayed bool) {
 }
 
 // enter adds a connection to the table, and returns a refusal if its address has too many.
-func (t *connTable) enter(conn net.Conn, cc *clientConn) *admission.Refusal {
+func (t *Table) enter(conn net.Conn, cc *clientConn) *admission.Refusal {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mu.conns[conn] = cc
@@ -153,8 +156,8 @@ func (t *connTable) enter(conn net.Conn, cc *clientConn) *admission.Refusal {
 	return nil
 }
 
-// release removes a connection that is closed, and stops charging it.
-func (t *connTable) release(conn net.Conn) {
+// Release removes a connection that is closed, and stops charging it.
+func (t *Table) Release(conn net.Conn) {
 	if fast, ok := conn.(*fastpath.Conn); ok {
 		conn = fast.Conn
 	}
@@ -177,8 +180,8 @@ func (t *connTable) release(conn net.Conn) {
 	}
 }
 
-// unwrap returns the connection below TLS. Closing a TLS connection could block on close_notify.
-func unwrap(conn net.Conn) (raw net.Conn, secured bool) {
+// Unwrap returns the connection below TLS. Closing a TLS connection could block on close_notify.
+func Unwrap(conn net.Conn) (raw net.Conn, secured bool) {
 	for {
 		wrapper, ok := conn.(interface{ NetConn() net.Conn })
 		if !ok {
@@ -191,8 +194,8 @@ func unwrap(conn net.Conn) (raw net.Conn, secured bool) {
 	}
 }
 
-// quiet reports whether no connection of a client has had a request since the given time. Client nodes do not count.
-func (t *connTable) quiet(after time.Time) bool {
+// Quiet reports whether no connection of a client has had a request since the given time. Client nodes do not count.
+func (t *Table) Quiet(after time.Time) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for _, cc := range t.mu.conns {
@@ -204,15 +207,15 @@ func (t *connTable) quiet(after time.Time) bool {
 	return true
 }
 
-// hasClients reports whether a client is connected. Client nodes do not count.
-func (t *connTable) hasClients() bool {
+// HasClients reports whether a client is connected. Client nodes do not count.
+func (t *Table) HasClients() bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	return len(t.mu.byAddress) > 0
 }
 
-// observe sets the metrics of the connections.
-func (t *connTable) observe(metrics *telemetry.Sink) {
+// Observe sets the metrics of the connections.
+func (t *Table) Observe(metrics *telemetry.Sink) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	label := telemetry.Label{Name: "resource", Value: "connections"}

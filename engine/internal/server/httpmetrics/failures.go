@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package frontend
+package httpmetrics
 
 import (
 	"net/http"
@@ -17,8 +17,8 @@ var failureCodes = map[int]string{
 	http.StatusInternalServerError: "500", http.StatusNotImplemented: "501", http.StatusServiceUnavailable: "503", http.StatusInsufficientStorage: "507",
 }
 
-// countFailures counts the responses of next that have a status of 500 or above.
-func countFailures(metrics *telemetry.Sink, next http.Handler) http.Handler {
+// CountFailures counts the responses of next that have a status of 500 or above.
+func CountFailures(metrics *telemetry.Sink, next http.Handler) http.Handler {
 	var series [len(kindNames)]map[int]*telemetry.Series // all exist from the start, so that a rate includes the first failure
 	for kind, name := range kindNames {
 		series[kind] = map[int]*telemetry.Series{}

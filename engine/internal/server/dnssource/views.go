@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package frontend
+package dnssource
 
 import (
 	"context"
@@ -18,18 +18,18 @@ import (
 
 // viewNames is the dnsserver.Source of a client node.
 type viewNames struct {
-	f       *Frontend
+	node    Node
 	store   *views.Store
 	servers dnsserver.Source
 }
 
-// ViewNames returns a source for DNS that reads services and nodes from views, and everything else from servers. It also
+// Views returns a source for DNS that reads services and nodes from views, and everything else from servers. It also
 // queries servers whenever no view can be used.
-func (f *Frontend) ViewNames(store *views.Store, servers dnsserver.Source) dnsserver.Source {
-	if f.opts.DNS.DisableCache {
+func Views(node Node, store *views.Store, servers dnsserver.Source) dnsserver.Source {
+	if node.DNS.DisableCache {
 		return servers
 	}
-	return &viewNames{f, store, servers}
+	return &viewNames{node, store, servers}
 }
 
 // Catalog implements dnsserver.Source.
@@ -50,8 +50,8 @@ type viewCatalog struct {
 
 // read returns nil if no view can be used.
 func (c viewCatalog) read(ctx context.Context, kind viewproto.Kind, name string) *views.Content {
-	o := &c.source.f.opts
-	q := views.Query{Topic: viewproto.NewTopic(kind, name), Secret: o.Restrictions.ACL.Token(acl.TokenDNS), Mode: views.Cached, MaxAge: c.fresh.MaxStale}
+	o := &c.source.node
+	q := views.Query{Topic: viewproto.NewTopic(kind, name), Secret: o.ACL.Token(acl.TokenDNS), Mode: views.Cached, MaxAge: c.fresh.MaxStale}
 	if age := o.DNS.CacheMaxAge; age > 0 && (q.MaxAge == 0 || age < q.MaxAge) {
 		q.MaxAge = age
 	}
@@ -76,7 +76,7 @@ func (c viewCatalog) Node(ctx context.Context, name string) (api.Node, bool, err
 
 // Service implements dnsserver.Catalog.
 func (c viewCatalog) Service(ctx context.Context, name string) (*dnsserver.Service, error) {
-	content, cache := c.read(ctx, viewproto.Service, name), c.source.f.cache
+	content, cache := c.read(ctx, viewproto.Service, name), c.source.node.Cache
 	switch {
 	case content == nil:
 		return c.Catalog.Service(ctx, name)

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package frontend
+package conntable
 
 import (
 	"bufio"
@@ -28,8 +28,8 @@ import (
 )
 
 func TestDivideDescriptors(t *testing.T) {
-	for files, want := range map[int]descriptors{65536: {57344, 2048}, 1024: {896, 32}, 20: {1, 8}} {
-		if got := divideDescriptors(files); got != want {
+	for files, want := range map[int]Descriptors{65536: {57344, 2048}, 1024: {896, 32}, 20: {1, 8}} {
+		if got := DivideDescriptors(files); got != want {
 			t.Errorf("%d files: got %+v, want %+v", files, got, want)
 		}
 	}
@@ -44,7 +44,7 @@ const (
 // limitedServer is a server on in-memory connections. Requests for /long wait until release is closed.
 type limitedServer struct {
 	t       *testing.T
-	conns   *connTable
+	conns   *Table
 	ledger  *budget.Ledger
 	ln      *peernet.Listener
 	release chan struct{}
@@ -111,10 +111,10 @@ func withBothServers(t *testing.T, limits admission.Limits, test func(*testing.T
 				s := &limitedServer{t: t, ln: peernet.NewListener(peernet.Addr("node")), release: make(chan struct{})}
 				controller := admission.NewController(limits, time.Second, hclog.New(&hclog.LoggerOptions{Output: &s.log}))
 				s.ledger = controller.Ledger()
-				s.conns = newConnTable(controller, limits, 2)
+				s.conns = New(controller, limits, 2)
 				standard := &http.Server{ReadHeaderTimeout: time.Minute, WriteTimeout: 40 * time.Second, MaxHeaderBytes: 64 << 10, Handler: controller.Handler(s, routes.Traits, identify)}
 				standard.MaxHeaderValueCount = standard.MaxHeaderBytes // as in wiring.NewServer
-				s.conns.attach(standard, false)
+				s.conns.Attach(standard, false)
 				var brief func(*http.Request) bool
 				if fast {
 					brief = func(r *http.Request) bool { return !r.URL.Query().Has("index") }
@@ -125,7 +125,7 @@ func withBothServers(t *testing.T, limits admission.Limits, test func(*testing.T
 				close(s.release)
 				_ = server.Close()
 				synctest.Sleep(time.Second) // net/http lingers before it closes a connection
-				if len(s.conns.mu.conns) != 0 || s.conns.hasClients() {
+				if len(s.conns.mu.conns) != 0 || s.conns.HasClients() {
 					t.Error("closed connections are still counted")
 				}
 				if used := s.ledger.Usage(0).Used; used != (budget.Cost{}) {

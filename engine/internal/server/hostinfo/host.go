@@ -1,7 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package frontend
+// Package hostinfo collects the facts about this machine that /v1/agent/host reports: its memory, processors, kernel and
+// disk. What cannot be read is listed among the errors of the result.
+package hostinfo
 
 import (
 	"os"
@@ -11,8 +13,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
 )
 
-// Host describes this machine, with a directory and the size of its disk.
-func Host(path string, total, free int64) agenthttp.Host {
+// Describe returns the facts about this machine, with a directory and the size of its disk.
+func Describe(path string, total, free int64) agenthttp.Host {
 	now := time.Now()
 	out := agenthttp.Host{CollectionTime: now.UnixNano()}
 	record := func(err error) {

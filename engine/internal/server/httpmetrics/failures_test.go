@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package frontend
+package httpmetrics
 
 import (
 	"context"
@@ -42,7 +42,7 @@ func TestFailedRequestsAreCounted(t *testing.T) {
 			metrics, w := telemetry.New(), httptest.NewRecorder()
 			method, target, _ := strings.Cut(tc.request, " ")
 			respond := http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(tc.status) })
-			countFailures(metrics, respond).ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, target, nil))
+			CountFailures(metrics, respond).ServeHTTP(w, httptest.NewRequestWithContext(ctx, method, target, nil))
 			got := ""
 			for _, c := range metrics.Summary(time.Now()).Counters {
 				got += c.DisplayLabels["kind"] + " " + c.DisplayLabels["code"]
@@ -57,7 +57,7 @@ func TestFailedRequestsAreCounted(t *testing.T) {
 // A deadline that a relay sets after its handler has returned must reach the upload's connection, and no other.
 func TestUploadKeepsItsWriter(t *testing.T) {
 	var kept []http.ResponseWriter
-	h := countFailures(telemetry.New(), http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { kept = append(kept, w) }))
+	h := CountFailures(telemetry.New(), http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { kept = append(kept, w) }))
 	upload, other := httptest.NewRecorder(), httptest.NewRecorder()
 	h.ServeHTTP(upload, httptest.NewRequest(http.MethodPut, "/v1/snapshot", strings.NewReader("archive")))
 	h.ServeHTTP(other, httptest.NewRequest(http.MethodPut, "/v1/kv/k", strings.NewReader("value")))
@@ -68,7 +68,7 @@ func TestUploadKeepsItsWriter(t *testing.T) {
 
 // BenchmarkCountFailures measures what the count costs a request that succeeds.
 func BenchmarkCountFailures(b *testing.B) {
-	h := countFailures(telemetry.New(), http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	h := CountFailures(telemetry.New(), http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	r := httptest.NewRequest(http.MethodPut, "/v1/kv/k", nil)
 	b.ReportAllocs()
 	for b.Loop() {

@@ -3,7 +3,7 @@
 
 //go:build !linux
 
-package frontend
+package hostinfo
 
 import (
 	"runtime"

@@ -1,7 +1,9 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package frontend
+// Package httpstream serves a request on a client node's multiplexed connection as if it had a connection of its own, with
+// its own account and deadlines. Package frontend upgrades the connection, and tests the two together.
+package httpstream
 
 import (
 	"cmp"
@@ -20,8 +22,8 @@ import (
 const (
 	// shortBytes is the size of the largest response that is held back until its length is known.
 	shortBytes = 2 << 10
-	// resetTimeout is how long the reset of a stream may wait for a client node that reads nothing.
-	resetTimeout = 5 * time.Second
+	// ResetTimeout is how long the reset of a stream may wait for a client node that reads nothing.
+	ResetTimeout = 5 * time.Second
 )
 
 // longAgo is a deadline that takes effect immediately.
@@ -50,8 +52,8 @@ type stream struct {
 	}
 }
 
-// streamHandler gives each request a stream and an account. The timeouts are as in http.Server, and must be positive.
-func streamHandler(next http.Handler, readTimeout, writeTimeout time.Duration) http.Handler {
+// Handler gives each request a stream and an account. The timeouts are as in http.Server, and must be positive.
+func Handler(next http.Handler, readTimeout, writeTimeout time.Duration) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		ctx, cancel := context.WithCancel(r.Context())
 		defer cancel()
@@ -101,7 +103,7 @@ func (s *stream) reset() {
 	if !s.sending.Load() {
 		return
 	}
-	time.AfterFunc(resetTimeout, func() {
+	time.AfterFunc(ResetTimeout, func() {
 		if s.sending.Load() { // nothing else would free its memory, which is no longer charged
 			s.shared.Disconnect()
 		}

@@ -1,7 +1,7 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-package frontend
+package httpmetrics
 
 import (
 	"flag"
@@ -31,7 +31,7 @@ func TestRequestsAreTimedByKind(t *testing.T) {
 			metrics := telemetry.New()
 			method, target, _ := strings.Cut(request, " ")
 			slow := http.HandlerFunc(func(http.ResponseWriter, *http.Request) { time.Sleep(7 * time.Millisecond) })
-			timed(metrics, slow).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(method, target, nil))
+			Timed(metrics, slow).ServeHTTP(httptest.NewRecorder(), httptest.NewRequest(method, target, nil))
 			if got := metrics.Summary(time.Now()).Samples; len(got) != 1 || got[0].DisplayLabels["kind"] != want || got[0].Sum != 7 {
 				t.Errorf("%s: got %+v, want 7 ms of kind %s", request, got, want)
 			}
@@ -69,7 +69,7 @@ func TestRouteLatencyKinds(t *testing.T) {
 
 // BenchmarkTimed measures the cost of the latency metrics for one request.
 func BenchmarkTimed(b *testing.B) {
-	h := timed(telemetry.New(), http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	h := Timed(telemetry.New(), http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
 	r := httptest.NewRequest(http.MethodPut, "/v1/kv/k", nil)
 	b.ReportAllocs()
 	for b.Loop() {

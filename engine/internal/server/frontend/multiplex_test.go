@@ -25,6 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/fastpath"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/httpstream"
 )
 
 // A streamRig is a server and the one connection of a client node. The path of a request names its client.
@@ -48,7 +49,7 @@ func newStreamRig(t *testing.T, memory int64, handler http.HandlerFunc) *streamR
 	}
 	identify := func(r *http.Request, _ bool) (budget.Client, bool) { return budget.Token(r.URL.Path), false }
 	s := &http.Server{ReadTimeout: time.Second, WriteTimeout: time.Minute, ConnContext: peernet.ConnContext}
-	f.conns.attach(s, true)
+	f.conns.Attach(s, true)
 	s.Handler = f.withStreams(s, f.admit.Handler(handler, func(string) routeattr.Set { return routeattr.Stream }, identify))
 	ln := peernet.NewListener(f.mux.Addr())
 	f.serve(fastpath.New(s, nil), ln)
@@ -121,7 +122,7 @@ func TestUnreadStreamsBlockNoOther(t *testing.T) {
 	})
 }
 
-// Without the flush in streamHandler, a response whose last bytes wait is not charged.
+// Without the flush in httpstream.Handler, a response whose last bytes wait is not charged.
 func TestUnreadStreamIsChargedUntilItsDeadline(t *testing.T) {
 	for _, size := range []int{relay.StreamWindow + 1, 2 * relay.StreamWindow} {
 		synctest.Test(t, func(t *testing.T) {
@@ -144,7 +145,7 @@ func TestEvictionResetsOneStream(t *testing.T) {
 		rig := newStreamRig(t, 8<<20, respondWithSize)
 		heavy := rig.send(http.MethodGet, "/heavy?1500000", nil)
 		light := rig.send(http.MethodGet, "/light?600000", nil)
-		time.Sleep(2 * resetTimeout)
+		time.Sleep(2 * httpstream.ResetTimeout)
 		if _, err := io.Copy(io.Discard, heavy.Body); err == nil {
 			t.Error("the evicted response seems complete")
 		}
@@ -185,7 +186,7 @@ func TestOfferWithoutRoomIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rig := newStreamRig(t, 0, respondWithSize)
 		conn := &admission.Conn{Controller: rig.front.admit}
-		conn.Admit(&admission.Refusal{Limit: admission.MaxConns}, rig.front.conns.spare)
+		conn.Admit(&admission.Refusal{Limit: admission.MaxConns}, rig.front.admit.NewSpareConns(1))
 		ctx := admission.WithConn(t.Context(), conn)
 		offer := httptest.NewRequestWithContext(ctx, http.MethodGet, "/_status/ready", nil)
 		offer.Header.Set("Upgrade", "holdfast-streams/1")
