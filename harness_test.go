@@ -4,6 +4,7 @@
 package main
 
 import (
+	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -58,14 +59,15 @@ func TestEngineUsesVFS(t *testing.T) {
 		"engine/logstore/logstoretest/",
 		// These files are not on a node's disks.
 		"engine/internal/server/frontend/hosts.go",     // /etc/hosts
-		"engine/statefile/owned.go",                    // what the host agent and commands write for other processes
-		"engine/mountinfo/",                            // /proc
+		"internal/shared/statefile/owned.go",           // what the host agent and commands write for other processes
+		"internal/shared/mountinfo/",                   // /proc
 		"engine/internal/server/frontend/listeners.go", // Unix sockets
 		"engine/internal/backup/",                      // the destinations of backups
 	}
+	const engine = "engine/... internal/shared/mountinfo internal/shared/statefile internal/shared/store/... internal/shared/telemetry/..."
 	walk(t, ".go", func(path, text string) {
 		excepted := slices.ContainsFunc(exceptions, func(prefix string) bool { return strings.HasPrefix(path, prefix) })
-		if excepted || !strings.HasPrefix(path, "engine/") || strings.HasSuffix(path, "_test.go") {
+		if excepted || !matchesAny(engine, filepath.Dir(path)) || strings.HasSuffix(path, "_test.go") {
 			return
 		}
 		for _, call := range directFileCall.FindAllString(text, -1) {

@@ -44,9 +44,10 @@ var layers = []string{
 	"internal/command/...",
 	"internal/cluster/...",
 	"hostagent/...",
+	"internal/engineconfig/...",
 	"engine/node engine/offline",
 	"engine/internal/server/...",
-	"engine/console engine/internal/endpoint/...",
+	"engine/internal/console engine/internal/endpoint/...",
 	"engine/internal/features/...",
 	"engine/internal/consensus/...",
 	"engine/internal/service/...",
@@ -60,8 +61,8 @@ var layers = []string{
 	"internal/shared/...",
 }
 
-// wireTypes are the packages that every layer may import.
-const wireTypes = "engine/api engine/options hostagent/agentapi"
+// everywhere lists the packages that every layer may import: the wire types and the file system.
+const everywhere = "engine/api engine/options engine/vfs hostagent/agentapi"
 
 // layerOf returns the index of a package's layer, or -1.
 func layerOf(pkg string) int {
@@ -89,7 +90,7 @@ func TestLayers(t *testing.T) {
 			continue
 		}
 		for _, imported := range imports {
-			if other := layerOf(imported); other >= 0 && other < own && !matchesAny(wireTypes, imported) {
+			if other := layerOf(imported); other >= 0 && other < own && !matchesAny(everywhere, imported) {
 				t.Errorf("%s imports %s, which is above it", pkg, imported)
 			}
 		}
@@ -155,17 +156,17 @@ func TestLinks(t *testing.T) {
 		{"internal/cluster/plan", "internal/cluster/platform/gce/model", "a platform describes its own steps"},
 		{"internal/cluster/platform/gce/model", "cloud.google.com/... google.golang.org/... github.com/googleapis/...", "the planner decides over plain values"},
 		{"internal/cluster/run", "cloud.google.com/... google.golang.org/...", "an apply needs only the platform that it is given"},
-		{"engine/internal/consensus/... engine/internal/features/... hostagent/config hostagent/agent", cloudSDKs, "only code that calls a cloud waits for its SDK to compile"},
-		{"hostagent/pki", raft + " engine/node", "certificates are issued without an engine"},
-		{"hostagent/rotation", libraries + " hostagent/pki", "the provider links it, and it handles no keys"},
+		{"engine/internal/consensus/... engine/internal/features/... internal/engineconfig hostagent/agent", cloudSDKs, "only code that calls a cloud waits for its SDK to compile"},
+		{"internal/shared/pki", raft + " engine/node", "certificates are issued without an engine"},
+		{"hostagent/rotation", libraries + " internal/shared/pki", "the provider links it, and it handles no keys"},
 		{"hostagent/agentapi engine/api internal/shared/health internal/shared/textfile", libraries, "clients link the standard library only"},
 		{"engine/...", "hostagent/...", "an engine runs without a host agent"},
-		{"engine/console", raft + " engine/internal/endpoint/...", "the console knows only the API's types"},
+		{"engine/internal/console", raft + " engine/internal/endpoint/...", "the console knows only the API's types"},
 		{"engine/internal/endpoint/...", raft, "the HTTP API reaches a server through its Backend"},
 		{"engine/internal/features/session engine/internal/features/catalog engine/internal/features/resolver engine/internal/features/setup engine/internal/features/backups engine/internal/base/feature", raft + " engine/internal/consensus/replica",
 			"a feature reaches its replica through package feature"},
 		{"engine/internal/server/frontend engine/internal/server/clientnode", "engine/internal/consensus/replica engine/internal/consensus/stores", "a client node has no data"},
-		{"engine/kv", raft + " engine/vfs engine/store engine/options engine/telemetry", "the state machine has no clock and no I/O"},
+		{"engine/kv", raft + " engine/vfs internal/shared/store engine/options internal/shared/telemetry", "the state machine has no clock and no I/O"},
 	} {
 		matched := false
 		for pkg, linked := range deps {

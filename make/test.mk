@@ -38,7 +38,7 @@ FULL_ONLY := $(GCE) ./internal/cluster/platform/sshhost ./internal/cluster/platf
 # The slowest packages start first, so that none of them runs alone at the end.
 SLOWEST := ./test/cluster ./test/sim ./internal/cli
 SLOWEST_FULL := ./test/gce ./internal/cli ./internal/cluster/platform/local ./internal/cluster/platform/ssh ./hostagent/agent \
-  ./engine/console ./test/released ./test/cluster ./test/sim
+  ./engine/internal/console ./test/released ./test/cluster ./test/sim
 # This package compares all block devices of the machine with what lsblk reports, so it runs when no others come and go.
 ALONE := ./hostagent/blockdev
 # The full tier runs these packages under the race detector. engine/kv also runs without it, for its sequential tests.

@@ -1,13 +1,13 @@
 #!/usr/bin/env bash
-# Copies the pinned uPlot, unchanged, from its npm package to engine/console/assets/uplot.
+# Copies the pinned uPlot, unchanged, from its npm package to engine/internal/console/assets/uplot.
 # To update it, set version and integrity to the output of
 # `npm view uplot version dist.integrity`, run this script, and check the charts
-# in the screenshots of the tests (engine/console/README.md).
+# in the screenshots of the tests (engine/internal/console/README.md).
 set -euo pipefail
 version=1.6.32
 integrity=sha512-KIMVnG68zvu5XXUbC4LQEPnhwOxBuLyW1AHtpm6IKTXImkbLgkMy+jabjLgSLMasNuGGzQm/ep3tOkyTxpiQIw==
 
-into=$(cd "$(dirname "$0")/../engine/console/assets/uplot" && pwd)
+into=$(cd "$(dirname "$0")/../engine/internal/console/assets/uplot" && pwd)
 tmp=$(mktemp -d)
 trap 'rm -rf "$tmp"' EXIT
 cd "$tmp"

@@ -18,7 +18,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 )
 
 // TestEverythingIsOnAPage checks that each name that a user can write, such as a key, a variable or a route, can be
@@ -29,7 +29,7 @@ func TestEverythingIsOnAPage(t *testing.T) {
 	magic := regexp.MustCompile(`^(holdfast-(?:store|failover|conversion|node|local-cluster|provision)|H[FK][A-Z]*)\x00*$`)
 	sinkKey := regexp.MustCompile(`^[a-z]+(?:-[a-z]+)+$`)
 	program := []string{"../../engine", "../../hostagent", "../../internal"}
-	keys := fields(reflect.TypeFor[config.File](), "agent")
+	keys := fields(reflect.TypeFor[engineconfig.File](), "agent")
 	isKey := func(name string) bool { return slices.Contains(keys, name) }
 	for _, tc := range []struct {
 		page string // or several, separated by spaces
@@ -37,7 +37,7 @@ func TestEverythingIsOnAPage(t *testing.T) {
 		all  []string
 	}{
 		{"configuration.md", "key", keys},
-		{"configuration.md", "key of logs.yaml", literals(t, sinkKey, "../../hostagent/logs/decode.go")},
+		{"configuration.md", "key of logs.yaml", literals(t, sinkKey, "../../internal/shared/logs/decode.go")},
 		{"configuration.md", "variable", literals(t, variable, program...)},
 		{"../../contributing/formats.md", "format", literals(t, magic, program...)},
 		{"performance.md", "figure of README.md", regexp.MustCompile(`\b[\d.]+ m?s\b`).FindAllString(read(t, "../../README.md"), -1)},

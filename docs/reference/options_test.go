@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/optiondoc"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/optiondoc"
 )
 
 // A reader is the program that reads an option.

@@ -10,7 +10,7 @@ import (
 	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/keylist"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/keylist"
 )
 
 // maxRetained limits the bytes of overwritten or deleted keys that open scans may retain. If the current keys take more

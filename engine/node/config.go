@@ -22,9 +22,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/remotedc"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // ErrConfig is wrapped by every error of Validate.

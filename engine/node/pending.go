@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/hostinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/pending"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // Pending is a server that has no cluster yet. It serves the API as a server without a leader does, and looks for its

@@ -21,7 +21,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
@@ -93,7 +93,7 @@ func TestMetrics(t *testing.T) {
 	shown, source := exportedByCluster(t), measuredBySource(t)
 	for _, name := range slices.Sorted(maps.Keys(shown)) {
 		if !described(name) {
-			t.Errorf("engines export %s, which has no description: add it to engine/telemetry/catalogue.go", name)
+			t.Errorf("engines export %s, which has no description: add it to internal/shared/telemetry/catalogue.go", name)
 		}
 	}
 	for _, name := range slices.Sorted(maps.Keys(used)) {
@@ -222,7 +222,7 @@ func measuredBySource(t *testing.T) *literals {
 	return l
 }
 
-// prometheusName converts a dotted name as engine/telemetry does.
+// prometheusName converts a dotted name as internal/shared/telemetry does.
 func prometheusName(dotted string) string { return strings.ReplaceAll(dotted, ".", "_") }
 
 var (

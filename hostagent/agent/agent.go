@@ -18,18 +18,18 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/certs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/diskspeed"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/iotimeout"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/filelock"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // Timeouts and intervals.

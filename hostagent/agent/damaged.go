@@ -13,10 +13,10 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // A corrupt store that its engine cannot repair prevents it from starting. If the others have a leader, they have all of

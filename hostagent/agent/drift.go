@@ -15,9 +15,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/agenttokens"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -167,7 +167,7 @@ func (a *Agent) pendingEngine(ctx context.Context) []agentapi.Operation {
 	}
 
 	path := filepath.Join(a.engineDir(), nodedir.EngineFile)
-	file, _, err := config.Read([]string{path}, nil)
+	file, _, err := engineconfig.Read([]string{path}, nil)
 	if err != nil { // the error may quote a secret
 		return append(ops, agentapi.Operation{Part: agentapi.PartEngine, Text: "restore " + path + ", which is missing or invalid"})
 	}

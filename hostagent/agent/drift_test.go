@@ -15,8 +15,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
@@ -57,7 +57,7 @@ func TestDrift(t *testing.T) {
 					t.Fatal(err)
 				}
 			}
-			source, err := config.Load(files, nil)
+			source, err := engineconfig.Load(files, nil)
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -10,11 +10,11 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/agenttokens"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/logs"
 )
 
 // engineDir holds the files that the engine reads.
@@ -26,8 +26,8 @@ func (a *Agent) engineDir() string {
 }
 
 // engineConfig returns the engine.json for a spec.
-func (a *Agent) engineConfig(spec *agentapi.Spec, stores storesRecord) *config.File {
-	file := config.FromSpec(spec, stores.ids(), nodedir.EngineFiles{Dir: a.engineDir()}.Certs())
+func (a *Agent) engineConfig(spec *agentapi.Spec, stores storesRecord) *engineconfig.File {
+	file := engineconfig.FromSpec(spec, stores.ids(), nodedir.EngineFiles{Dir: a.engineDir()}.Certs())
 	if spec.IsClient() {
 		file.DataDir = a.clientDir()
 	}
@@ -70,8 +70,8 @@ func (a *Agent) engineValues(spec *agentapi.Spec) (map[string]string, error) {
 	if err != nil {
 		return nil, err
 	}
-	var file config.File
-	if _, err := config.Decode(&file, text); err != nil { // decoding derives some keys from others
+	var file engineconfig.File
+	if _, err := engineconfig.Decode(&file, text); err != nil { // decoding derives some keys from others
 		return nil, err
 	}
 	values := file.Values()

@@ -9,11 +9,11 @@ import (
 	"path/filepath"
 	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // A recorded store is lost if its disk is blank. If the cluster has other voters, they have everything that it
@@ -32,7 +32,7 @@ func identity(spec *agentapi.Spec, stores storesRecord, i int) *store.Identity {
 	st := spec.Stores[i]
 	id := &store.Identity{
 		Cluster: spec.Cluster.Name, ClusterID: spec.Cluster.ID,
-		Node: spec.Node, NodeID: config.NodeID(spec.Cluster.ID, spec.Node), StoreID: stores.id(st.Path), AwaitSetup: spec.AwaitSetup,
+		Node: spec.Node, NodeID: engineconfig.NodeID(spec.Cluster.ID, spec.Node), StoreID: stores.id(st.Path), AwaitSetup: spec.AwaitSetup,
 	}
 	if id.StoreID != "" || st.Disk != nil && st.Disk.Made {
 		id.Bootstrapped = []string{store.PartitionName(i)}

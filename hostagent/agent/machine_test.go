@@ -17,13 +17,13 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/disk"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // machineSpec returns the spec of a node with dedicated disks.
@@ -48,7 +48,7 @@ func TestDiskSpec(t *testing.T) {
 			Field: "stores.0.disk", Match: disk.Match{Serial: "S1", Size: 1 << 40}, FSType: "xfs", Label: "hf-data1", Mount: "/srv/holdfast/data1",
 			MinSize: 1 << 30, Wipe: true, WipeOnly: &disk.Signature{Type: "ntfs", UUID: "u"},
 			Directories: []disk.Directory{{Path: "x/store", UID: 990, GID: 991, Mode: 0o700}},
-			Store:       &store.Identity{Cluster: "orders", ClusterID: spec.Cluster.ID, Node: "a", NodeID: config.NodeID(spec.Cluster.ID, "a"), StoreID: "s1", Bootstrapped: []string{"default"}},
+			Store:       &store.Identity{Cluster: "orders", ClusterID: spec.Cluster.ID, Node: "a", NodeID: engineconfig.NodeID(spec.Cluster.ID, "a"), StoreID: "s1", Bootstrapped: []string{"default"}},
 			StoreDir:    "x/store",
 			Otherwise:   "Attach its disk. No other server has the writes acknowledged here: if the disk is lost, restore a snapshot into a new cluster.",
 		},

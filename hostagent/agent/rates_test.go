@@ -18,9 +18,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 

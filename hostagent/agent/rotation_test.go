@@ -30,10 +30,10 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 )
 
 // secured is a cluster of agents whose engines have certificates.

@@ -11,7 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 )
 

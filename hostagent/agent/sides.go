@@ -16,8 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/iotimeout"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )

@@ -12,7 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 )
 
 // TestSides checks which side directories the agent records. The commands are:
@@ -30,7 +30,7 @@ func TestSides(t *testing.T) {
 		hash     string
 	)
 	place := func(d *datadriven.TestData) string {
-		file := config.FromSpec(withPrevious(spec, recorded), nil, "")
+		file := engineconfig.FromSpec(withPrevious(spec, recorded), nil, "")
 		c, err := file.Config()
 		if err != nil {
 			d.Fatalf(t, "%v", err)
@@ -41,7 +41,7 @@ func TestSides(t *testing.T) {
 	datadriven.RunTest(t, "testdata/sides", func(t *testing.T, d *datadriven.TestData) string {
 		switch d.Cmd {
 		case "spec":
-			f, side, err := config.ParseFailover(strings.TrimSpace(d.Input))
+			f, side, err := engineconfig.ParseFailover(strings.TrimSpace(d.Input))
 			if err != nil {
 				d.Fatalf(t, "%v", err)
 			}
@@ -56,7 +56,7 @@ func TestSides(t *testing.T) {
 			recorded = mayArm(recorded, spec)
 			return place(d)
 		case "engine":
-			engine := &api.NodeStores{Node: "a", NodeID: config.NodeID(spec.Cluster.ID, "a"), ClusterID: spec.Cluster.ID, ConfigHash: hash}
+			engine := &api.NodeStores{Node: "a", NodeID: engineconfig.NodeID(spec.Cluster.ID, "a"), ClusterID: spec.Cluster.ID, ConfigHash: hash}
 			for _, s := range spec.Stores {
 				st := api.Store{Path: s.Path}
 				if d.HasArg("armed") {
@@ -82,14 +82,14 @@ func TestSides(t *testing.T) {
 func TestDrained(t *testing.T) {
 	spec := twoStores().WithDefaults()
 	good := func() *api.NodeStores {
-		return &api.NodeStores{Node: "a", NodeID: config.NodeID("c1", "a"), ClusterID: "c1", ConfigHash: "new", Stores: []api.Store{{Path: "/d1"}, {Path: "/d2"}}}
+		return &api.NodeStores{Node: "a", NodeID: engineconfig.NodeID("c1", "a"), ClusterID: "c1", ConfigHash: "new", Stores: []api.Store{{Path: "/d1"}, {Path: "/d2"}}}
 	}
 	if !drained(spec, "new", good()) {
 		t.Error("a fully drained engine does not count as drained")
 	}
 	for name, change := range map[string]func(*api.NodeStores){
 		"an earlier configuration": func(n *api.NodeStores) { n.ConfigHash = "old" },
-		"another node":             func(n *api.NodeStores) { n.NodeID = config.NodeID("c1", "b") },
+		"another node":             func(n *api.NodeStores) { n.NodeID = engineconfig.NodeID("c1", "b") },
 		"a store is not open yet":  func(n *api.NodeStores) { n.Stores = n.Stores[:1] },
 		"a log is still armed":     func(n *api.NodeStores) { n.Stores[1].Failover.Sides = []api.Side{{Path: "/side", Armed: true}} },
 	} {

@@ -6,7 +6,7 @@ package agent
 import (
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
 )
 
 // The side disk's mount is detached only if its device is gone.

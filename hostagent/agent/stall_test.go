@@ -17,8 +17,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health/healthtest"
 )
 
@@ -51,7 +51,7 @@ func (runningEngine) Restart() error         { return errors.New("the restart wa
 // This fails if restartEngine does not call needDataDisks.
 func TestNoRestartWhileDataDiskHangs(t *testing.T) {
 	spec := twoStores()
-	report := api.NodeStores{Node: spec.Node, NodeID: config.NodeID(spec.Cluster.ID, spec.Node), ClusterID: spec.Cluster.ID,
+	report := api.NodeStores{Node: spec.Node, NodeID: engineconfig.NodeID(spec.Cluster.ID, spec.Node), ClusterID: spec.Cluster.ID,
 		Stores: healthtest.Judged(api.Store{Path: "/d1", Failover: api.Failover{Active: api.Secondary, HungNS: int64(time.Minute)}})}
 	engine := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 		_ = json.NewEncoder(w).Encode(report) // fails only if the agent has stopped waiting

@@ -15,11 +15,11 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/certs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
@@ -179,7 +179,7 @@ func settled(ctx context.Context, sup supervisor) supervise.State {
 // ours reports whether the engine belongs to this node. A client node does not know its cluster ID until a server
 // responds.
 func ours(spec *agentapi.Spec, s *api.NodeStores) bool {
-	return s.Node == spec.Node && s.NodeID == config.NodeID(spec.Cluster.ID, spec.Node) && (s.ClusterID == spec.Cluster.ID || spec.IsClient() && s.ClusterID == "")
+	return s.Node == spec.Node && s.NodeID == engineconfig.NodeID(spec.Cluster.ID, spec.Node) && (s.ClusterID == spec.Cluster.ID || spec.IsClient() && s.ClusterID == "")
 }
 
 // stateWithoutProcess returns the state of an engine that has no process.
@@ -196,4 +196,4 @@ func stateWithoutProcess(s supervise.State) string {
 
 // httpAddress returns the address at which the agent reaches the engine over plain HTTP. With TLS enabled, it is a
 // loopback address.
-func httpAddress(spec *agentapi.Spec) string { return config.HTTPAddress(spec) }
+func httpAddress(spec *agentapi.Spec) string { return engineconfig.HTTPAddress(spec) }

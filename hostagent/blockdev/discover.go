@@ -14,8 +14,8 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/clouddisk"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
 )
 
 const (

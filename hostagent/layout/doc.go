@@ -9,6 +9,6 @@
 // one with the right identity is used. Anything else is refused, with the field and both values. Look reads the disks
 // and may hang with them, Decide is pure, and Apply writes.
 //
-// The package writes the directories, with mode 0700, and the identity file of package engine/store. Both are owned by
+// The package writes the directories, with mode 0700, and the identity file of package internal/shared/store. Both are owned by
 // the engine's user. It never removes anything.
 package layout

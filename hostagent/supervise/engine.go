@@ -15,9 +15,9 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 )
 
 // Info is the record of an engine's process.

@@ -7,7 +7,7 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/logs"
 )
 
 // Paths of the supporting files.

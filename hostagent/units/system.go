@@ -17,10 +17,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/observer"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 )
 
 // System is a host on which actions are performed.

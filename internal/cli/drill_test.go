@@ -20,9 +20,9 @@ import (
 	"github.com/rogpeppe/go-internal/testscript"
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall/stalltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/operator"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
 )
 
 // TestDrillScripts runs drills on real clusters. Their agents and engines use loop devices, in a directory with the

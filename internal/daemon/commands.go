@@ -7,8 +7,8 @@
 package daemon
 
 import (
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 )
 
 // Commands returns the commands of this package.
@@ -23,7 +23,7 @@ func Commands() command.Set {
 
 // ConsulAgent returns the command that replaces the host agent when the program runs as consul.
 func ConsulAgent() command.Command {
-	return command.Command{Synopsis: "Run an engine with Consul's defaults", Usage: "[options]", Help: agentHelp, Define: defineEngine(config.ConsulDefaults)}
+	return command.Command{Synopsis: "Run an engine with Consul's defaults", Usage: "[options]", Help: agentHelp, Define: defineEngine(engineconfig.ConsulDefaults)}
 }
 
 const agentHelp = `Runs one engine in the foreground, like holdfast engine, but with Consul's defaults: a client node

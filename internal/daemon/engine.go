@@ -19,17 +19,17 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/memlimit"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/watcher"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/cpus"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/logs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
 var engineCommand = command.Command{
@@ -99,12 +99,12 @@ the cluster. leave_on_terminate changes that for SIGTERM, and skip_leave_on_inte
 server that leaves becomes a non-voter if three other voters remain, and votes again when it returns.
 
 ` + logsHelp + "\n\n" + systemsHelp,
-	Define: defineEngine(config.HoldfastDefaults),
+	Define: defineEngine(engineconfig.HoldfastDefaults),
 }
 
 // runEngine runs an engine with the configuration that load returns, and calls load again for every reload. owner
 // reports whether a secret is the machine's owner token, and may be nil.
-func runEngine(ctx context.Context, env *command.Env, owner func(secret string) bool, load func() (*config.Config, error)) error {
+func runEngine(ctx context.Context, env *command.Env, owner func(secret string) bool, load func() (*engineconfig.Config, error)) error {
 	c, err := load()
 	if _, refused := errors.AsType[*agentapi.Error](err); refused {
 		return command.ConfigError{Err: err}
@@ -189,7 +189,7 @@ func runEngine(ctx context.Context, env *command.Env, owner func(secret string) 
 type process struct {
 	env        *command.Env
 	owner      func(secret string) bool
-	load       func() (*config.Config, error)
+	load       func() (*engineconfig.Config, error)
 	sinks      *logs.Logs
 	stalled    <-chan error
 	onLogStall *logStallPolicy
@@ -199,11 +199,11 @@ type process struct {
 	// tokens has the agent tokens of a node that restarts to join another cluster. Some exist only in memory.
 	tokens *node.ACLConfig
 	// reloaded is the last valid configuration that was reloaded since the engine started, if any.
-	reloaded *config.Config
+	reloaded *engineconfig.Config
 }
 
 // loadAgain reads the configuration for a restart, and applies its logging.
-func (p *process) loadAgain() (*config.Config, error) {
+func (p *process) loadAgain() (*engineconfig.Config, error) {
 	c, err := p.load()
 	if err != nil {
 		return nil, err
@@ -218,7 +218,7 @@ func (p *process) loadAgain() (*config.Config, error) {
 }
 
 // serve starts the engine, and returns when it has stopped.
-func (p *process) serve(ctx context.Context, c, listed *config.Config) error {
+func (p *process) serve(ctx context.Context, c, listed *engineconfig.Config) error {
 	env, sinks, log, memory, signals := p.env, p.sinks, p.sinks.Logger(), p.memory, p.signals
 	certs, err := openCerts(c, log)
 	if err != nil {

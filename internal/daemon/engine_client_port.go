@@ -15,7 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 )
 
 // A firewall for Consul admits only ports.serf_lan on the machine of a client node, so a new one with Consul's defaults listens
@@ -47,8 +47,8 @@ func findFile(dir, name string) (bool, error) {
 
 // mayUseGossipPort reports whether the node's directory decides its port. The configuration of a node without one was not
 // written for Consul, which requires a directory.
-func mayUseGossipPort(c *config.Config) bool {
-	return c.Client != nil && c.Client.Dir != "" && c.Defaults != config.HoldfastDefaults
+func mayUseGossipPort(c *engineconfig.Config) bool {
+	return c.Client != nil && c.Client.Dir != "" && c.Defaults != engineconfig.HoldfastDefaults
 }
 
 // clientPort chooses the port at which a client node accepts other nodes.
@@ -59,7 +59,7 @@ type clientPort struct {
 }
 
 // choose moves a new client node to ports.serf_lan, unless that is disabled.
-func (p *clientPort) choose(c *config.Config) {
+func (p *clientPort) choose(c *engineconfig.Config) {
 	if !mayUseGossipPort(c) {
 		return
 	}
@@ -77,7 +77,7 @@ func (p *clientPort) choose(c *config.Config) {
 }
 
 // recordClientPort creates gossipPortFile and consulChecksFile in a new directory. It must return before the node writes anything else there.
-func recordClientPort(c *config.Config, log hclog.Logger) {
+func recordClientPort(c *engineconfig.Config, log hclog.Logger) {
 	if !mayUseGossipPort(c) || hasRunAsClient(c.Client.Dir) {
 		return
 	}

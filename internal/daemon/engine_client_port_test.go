@@ -14,13 +14,13 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 )
 
-func loadConsulClient(t *testing.T, dir, ports string) *config.Config {
+func loadConsulClient(t *testing.T, dir, ports string) *engineconfig.Config {
 	t.Helper()
-	l := newLoader(&command.Env{Getenv: func(string) string { return "" }}, flag.NewFlagSet("agent", flag.ContinueOnError), config.ConsulDefaults)
+	l := newLoader(&command.Env{Getenv: func(string) string { return "" }}, flag.NewFlagSet("agent", flag.ContinueOnError), engineconfig.ConsulDefaults)
 	l.input.Fragments = []string{fmt.Sprintf("node_name = \"k\"\ndata_dir = %q\nports { %s }", dir, ports)}
 	c, err := l.load()
 	if err != nil {
@@ -58,7 +58,7 @@ func TestClientNodeKeepsItsPort(t *testing.T) {
 			if c.Client.Advertise != "127.0.0.1:"+tc.want {
 				t.Errorf("%s: the %s start advertises %s, want port %s", tc.name, start, c.Client.Advertise, tc.want)
 			}
-			if strict := hasStrictChecks(&config.File{Server: new(false), DataDir: dir}); strict != strings.HasPrefix(tc.name, "upgraded") {
+			if strict := hasStrictChecks(&engineconfig.File{Server: new(false), DataDir: dir}); strict != strings.HasPrefix(tc.name, "upgraded") {
 				t.Errorf("%s: at the %s start, it has the strict checks: %t", tc.name, start, strict)
 			}
 			recordClientPort(c, hclog.NewNullLogger())

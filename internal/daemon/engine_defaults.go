@@ -4,12 +4,12 @@
 package daemon
 
 import (
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/defaults"
 )
 
 // fillDefaults sets the failover mode and the retention of backups of a server whose configuration omits them.
-func fillDefaults(f *config.File) {
+func fillDefaults(f *engineconfig.File) {
 	if isClient(f) || firstStore(f).ID != "" { // a host agent writes the IDs, and every other value too
 		return
 	}
@@ -21,11 +21,11 @@ func fillDefaults(f *config.File) {
 	}
 }
 
-func isClient(f *config.File) bool { return f.Server != nil && !*f.Server }
+func isClient(f *engineconfig.File) bool { return f.Server != nil && !*f.Server }
 
-func firstStore(f *config.File) config.Store {
+func firstStore(f *engineconfig.File) engineconfig.Store {
 	if len(f.Stores) > 0 {
 		return f.Stores[0]
 	}
-	return config.Store{Path: f.DataDir}
+	return engineconfig.Store{Path: f.DataDir}
 }

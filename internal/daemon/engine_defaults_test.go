@@ -9,17 +9,17 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 func TestDefaultsDoNotDependOnTheStore(t *testing.T) {
-	load := func(dir, failover, retention string) *config.Config {
+	load := func(dir, failover, retention string) *engineconfig.Config {
 		return loadFlags(t, "-hcl", fmt.Sprintf("stores = [{ path = %q }, { path = %q }]\n%s\nbackup {\ndestination = \"file:///backup\"\n%s\n}",
 			filepath.Join(dir, "1"), filepath.Join(dir, "2"), failover, retention))
 	}
-	expect := func(what string, c *config.Config, mode, age string) {
+	expect := func(what string, c *engineconfig.Config, mode, age string) {
 		t.Helper()
 		if c.WALFailover.Mode != mode || c.Backup.RetainAge != age {
 			t.Errorf("%s: the mode is %s and retain_age %q, not %s and %q", what, c.WALFailover.Mode, c.Backup.RetainAge, mode, age)

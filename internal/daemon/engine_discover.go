@@ -12,9 +12,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/autojoin"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/autojoin"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // lookup returns a function that resolves retry_join entries to addresses. It logs the entries that cannot be resolved.
@@ -34,7 +34,7 @@ var errStopped = errors.New("stopped before the start was complete")
 
 // identify completes cfg from the stores of a server, and creates those that are missing. It reports whether the server
 // has yet to find its cluster.
-func identify(ctx context.Context, c *config.Config, cfg *node.Config, log hclog.Logger) (pending bool, err error) {
+func identify(ctx context.Context, c *engineconfig.Config, cfg *node.Config, log hclog.Logger) (pending bool, err error) {
 	if c.Finds != nil {
 		pending, err = identifyDiscovered(c, cfg, log)
 	} else {
@@ -64,7 +64,7 @@ func identify(ctx context.Context, c *config.Config, cfg *node.Config, log hclog
 }
 
 // lacksCluster reports whether the node is a server whose first store is missing, or belongs to no cluster.
-func lacksCluster(c *config.Config) bool {
+func lacksCluster(c *engineconfig.Config) bool {
 	if len(c.Stores) == 0 {
 		return false
 	}
@@ -74,7 +74,7 @@ func lacksCluster(c *config.Config) bool {
 
 // identifyDiscovered is identify for a server that does not list all other servers. If its store has a cluster, it
 // bootstraps no other, and takes the saved addresses of the others as hints.
-func identifyDiscovered(c *config.Config, cfg *node.Config, log hclog.Logger) (pending bool, err error) {
+func identifyDiscovered(c *engineconfig.Config, cfg *node.Config, log hclog.Logger) (pending bool, err error) {
 	cfg.FindServers, cfg.Gossip.Lookup = true, lookup(c.Finds.Join, c.Ports.Server, log)
 	cfg.BootstrapExpect = c.Finds.Expect
 	path := c.Stores[0].Path
@@ -96,7 +96,7 @@ func identifyDiscovered(c *config.Config, cfg *node.Config, log hclog.Logger) (p
 }
 
 // listen starts a server that has yet to find its cluster. One that finds it immediately is returned as a member.
-func listen(ctx context.Context, c, listed *config.Config, cfg node.Config) (runningNode, error) {
+func listen(ctx context.Context, c, listed *engineconfig.Config, cfg node.Config) (runningNode, error) {
 	expect := 0
 	if c.Finds != nil {
 		expect = c.Finds.Expect
@@ -115,7 +115,7 @@ func listen(ctx context.Context, c, listed *config.Config, cfg node.Config) (run
 
 // enter starts a pending server in the cluster that it has found. listed is the configuration before chooseName. After an
 // error, the server is shut down.
-func enter(ctx context.Context, c, listed *config.Config, pending *node.Pending, log hclog.Logger) (*node.Node, error) {
+func enter(ctx context.Context, c, listed *engineconfig.Config, pending *node.Pending, log hclog.Logger) (*node.Node, error) {
 	founding := pending.Founding()
 	if c != listed && slices.ContainsFunc(founding.Servers, func(s node.Server) bool {
 		return s.Name != c.Node && s.Address == c.ServerAddress() && s.Name == listed.Node

@@ -10,16 +10,16 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // In a cluster without a configured ID, a store must still match after a server changes its address. Without keepID,
 // the store is refused as foreign.
 func TestMovedServerKeepsItsCluster(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "store")
-	load := func(other string) *config.Config {
-		c, err := (&config.File{DataDir: dir, BindAddr: "127.0.0.1", RetryJoin: []string{"a=127.0.0.1:8300", "b=" + other}}).Config()
+	load := func(other string) *engineconfig.Config {
+		c, err := (&engineconfig.File{DataDir: dir, BindAddr: "127.0.0.1", RetryJoin: []string{"a=127.0.0.1:8300", "b=" + other}}).Config()
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -53,13 +53,13 @@ func TestRejoinedSeedKeepsItsNodeID(t *testing.T) {
 		{"another node", "", "5f1d3c52-0000-4000-8000-000000000003", store.ErrForeign},
 	} {
 		dir := filepath.Join(t.TempDir(), "store")
-		f := config.File{DataDir: dir, NodeID: tc.nodeID, BindAddr: "127.0.0.1", RetryJoin: []string{"a=127.0.0.1:8300", "b=127.0.0.2:8300"}}
+		f := engineconfig.File{DataDir: dir, NodeID: tc.nodeID, BindAddr: "127.0.0.1", RetryJoin: []string{"a=127.0.0.1:8300", "b=127.0.0.2:8300"}}
 		f.Cluster.ID = tc.clusterID
 		c, err := f.Config()
 		if err != nil {
 			t.Fatal(err)
 		}
-		if err := store.Create(dir, store.Identity{Cluster: c.Cluster.Name, ClusterID: first, Node: "a", NodeID: config.NodeID(second, "a")}); err != nil {
+		if err := store.Create(dir, store.Identity{Cluster: c.Cluster.Name, ClusterID: first, Node: "a", NodeID: engineconfig.NodeID(second, "a")}); err != nil {
 			t.Fatal(err)
 		}
 		keepID(c)

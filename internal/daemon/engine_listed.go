@@ -11,8 +11,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 var errListWhilePending = errors.New("the list of servers cannot be reloaded before this server has joined a cluster: restart it instead")
@@ -20,7 +20,7 @@ var errListWhilePending = errors.New("the list of servers cannot be reloaded bef
 // identifyListed is identify for a node that does not discover its servers. If a new server's cluster ID was derived from
 // the server list, the server adopts the cluster ID of the listed servers, because they may have derived theirs from an
 // earlier list. It is pending for as long as their configuration contradicts its own.
-func identifyListed(ctx context.Context, c *config.Config, cfg *node.Config, log hclog.Logger) (pending bool, err error) {
+func identifyListed(ctx context.Context, c *engineconfig.Config, cfg *node.Config, log hclog.Logger) (pending bool, err error) {
 	if !c.DerivedID || len(c.Servers) < 2 {
 		return false, nil
 	}
@@ -47,7 +47,7 @@ func identifyListed(ctx context.Context, c *config.Config, cfg *node.Config, log
 }
 
 // adoptID sets the cluster ID to the one that the listed servers use.
-func adoptID(c *config.Config, id string, log hclog.Logger) {
+func adoptID(c *engineconfig.Config, id string, log hclog.Logger) {
 	if id == c.Cluster.ID {
 		return
 	}
@@ -56,7 +56,7 @@ func adoptID(c *config.Config, id string, log hclog.Logger) {
 }
 
 // checkStored explains why existing stores cannot join the listed servers.
-func checkStored(ctx context.Context, c *config.Config, cfg *node.Config, stored []store.Identity) error {
+func checkStored(ctx context.Context, c *engineconfig.Config, cfg *node.Config, stored []store.Identity) error {
 	for _, id := range stored {
 		if id.Node != c.Node && c.Numbered() {
 			return fmt.Errorf("%w: it belongs to the server %s, but retry_join numbers its servers in address order, and calls this one %s. If the list has changed, give every server its previous name, as in %s=%s",

@@ -9,10 +9,10 @@ import (
 	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 )
 
-func listenersOf(c *config.Config) node.Listeners {
+func listenersOf(c *engineconfig.Config) node.Listeners {
 	l := &c.Listeners
 	return node.Listeners{
 		HTTP: l.HTTP, HTTPS: l.HTTPS, DNS: l.DNS, Gossip: l.Gossip, Plaintext: l.Plaintext,

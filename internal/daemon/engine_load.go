@@ -12,15 +12,15 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
 // A loader builds an engine's configuration from files, flags and the environment.
 type loader struct {
 	env          *command.Env
-	input        config.Input
+	input        engineconfig.Input
 	logFile      string
 	convert, dev bool
 	// devDir is the data directory of -dev, unless one is configured.
@@ -33,10 +33,10 @@ type loader struct {
 	port       clientPort
 }
 
-func newLoader(env *command.Env, flags *flag.FlagSet, defaults config.Defaults) *loader {
-	l := &loader{env: env, input: config.Input{Defaults: defaults, Getenv: env.Getenv}}
-	l.input.AcceptExposure = defaults == config.ConsulDefaults && env.Profile.Has(profile.ReportsWeaknesses)
-	l.input.Federate = defaults == config.ConsulDefaults && env.Profile.Has(profile.Federation)
+func newLoader(env *command.Env, flags *flag.FlagSet, defaults engineconfig.Defaults) *loader {
+	l := &loader{env: env, input: engineconfig.Input{Defaults: defaults, Getenv: env.Getenv}}
+	l.input.AcceptExposure = defaults == engineconfig.ConsulDefaults && env.Profile.Has(profile.ReportsWeaknesses)
+	l.input.Federate = defaults == engineconfig.ConsulDefaults && env.Profile.Has(profile.Federation)
 	flags.Var((*command.Strings)(&l.input.Files), "config-file", "configuration `file`; may be repeated")
 	flags.Var((*command.Strings)(&l.input.Dirs), "config-dir", "`directory` from which to read every *.hcl and *.json; may be repeated")
 	flags.Var((*command.Strings)(&l.input.Fragments), "hcl", "configuration `text`, which overrides files; may be repeated")
@@ -54,7 +54,7 @@ func newLoader(env *command.Env, flags *flag.FlagSet, defaults config.Defaults) 
 	return l
 }
 
-func defineEngine(defaults config.Defaults) func(*command.Env, *flag.FlagSet) func(context.Context, []string) error {
+func defineEngine(defaults engineconfig.Defaults) func(*command.Env, *flag.FlagSet) func(context.Context, []string) error {
 	return func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
 		l := newLoader(env, flags, defaults)
 		return func(ctx context.Context, args []string) (err error) {
@@ -69,21 +69,21 @@ func defineEngine(defaults config.Defaults) func(*command.Env, *flag.FlagSet) fu
 
 // useConsulDefaults makes the loader read a configuration as consul agent does.
 func (l *loader) useConsulDefaults() {
-	l.input.Defaults = config.ConsulDefaults
+	l.input.Defaults = engineconfig.ConsulDefaults
 	l.input.AcceptExposure = profile.Consul.Has(profile.ReportsWeaknesses)
 	l.input.Federate = profile.Consul.Has(profile.Federation)
 }
 
 // source returns the input, once the flags are parsed.
-func (l *loader) source() config.Input {
+func (l *loader) source() engineconfig.Input {
 	in := l.input
 	if l.dev {
-		in.Defaults = config.DevDefaults
+		in.Defaults = engineconfig.DevDefaults
 	}
 	return in
 }
 
-func (l *loader) load() (*config.Config, error) {
+func (l *loader) load() (*engineconfig.Config, error) {
 	said, err := l.source().Load()
 	if err != nil {
 		return nil, err
@@ -115,12 +115,12 @@ const joinsAsServer = "THIS NODE JOINS AS A VOTING SERVER and receives all data,
 	"is that of a client. Set server = false for a client node, or server = true to confirm"
 
 // complete builds and validates the configuration. Its errors do not include a file position; the caller adds that.
-func (l *loader) complete(said *config.Source) (*config.Config, error) {
+func (l *loader) complete(said *engineconfig.Source) (*engineconfig.Config, error) {
 	return l.completeWith(said, complete)
 }
 
 // completeWith is complete with another function for building the configuration.
-func (l *loader) completeWith(said *config.Source, build func(*config.File) (*config.Config, error)) (*config.Config, error) {
+func (l *loader) completeWith(said *engineconfig.Source, build func(*engineconfig.File) (*engineconfig.Config, error)) (*engineconfig.Config, error) {
 	file := said.File
 	file.WALFailover = cmp.Or(file.WALFailover, l.env.Getenv("HOLDFAST_WAL_FAILOVER"))
 	file.ConvertLog = file.ConvertLog || l.convert
@@ -157,10 +157,10 @@ func (l *loader) completeWith(said *config.Source, build func(*config.File) (*co
 }
 
 // dropUnsupportedWatches removes the watches of the types that only Consul serves, with a warning.
-func dropUnsupportedWatches(c *config.Config) {
+func dropUnsupportedWatches(c *engineconfig.Config) {
 	const noMesh = "Holdfast has no service mesh"
 	reasons := map[string]string{"connect_roots": noMesh, "connect_leaf": noMesh, "agent_service": "Holdfast does not support this type"}
-	c.Definitions.Watches = slices.DeleteFunc(slices.Clone(c.Definitions.Watches), func(w config.Definition) bool {
+	c.Definitions.Watches = slices.DeleteFunc(slices.Clone(c.Definitions.Watches), func(w engineconfig.Definition) bool {
 		kind, _ := w.Block["type"].(string)
 		why, unsupported := reasons[kind]
 		if unsupported {

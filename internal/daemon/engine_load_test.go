@@ -9,14 +9,14 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 )
 
-func loadFlags(t *testing.T, args ...string) *config.Config {
+func loadFlags(t *testing.T, args ...string) *engineconfig.Config {
 	t.Helper()
 	flags := flag.NewFlagSet("engine", flag.ContinueOnError)
-	l := newLoader(&command.Env{Getenv: func(string) string { return "" }}, flags, config.HoldfastDefaults)
+	l := newLoader(&command.Env{Getenv: func(string) string { return "" }}, flags, engineconfig.HoldfastDefaults)
 	if err := flags.Parse(args); err != nil {
 		t.Fatal(err)
 	}

@@ -14,8 +14,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/watcher"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 )
 
 // withWatches is a node and the watches of its configuration.
@@ -31,7 +31,7 @@ func (n withWatches) Shutdown(ctx context.Context) error {
 }
 
 // setWatches starts the watches of a configuration, unless a Consul agent with the same files runs them.
-func (n withWatches) setWatches(c *config.Config) error {
+func (n withWatches) setWatches(c *engineconfig.Config) error {
 	watches, err := watchesOf(c)
 	if err != nil {
 		return err
@@ -43,7 +43,7 @@ func (n withWatches) setWatches(c *config.Config) error {
 	return nil
 }
 
-func watchesOf(c *config.Config) (all []watcher.Watch, err error) {
+func watchesOf(c *engineconfig.Config) (all []watcher.Watch, err error) {
 	for _, d := range c.Definitions.Watches {
 		w, err := watcher.Parse(d.Block)
 		if err != nil {
@@ -54,7 +54,7 @@ func watchesOf(c *config.Config) (all []watcher.Watch, err error) {
 	return all, nil
 }
 
-func scriptChecksOf(c *config.Config) node.ScriptChecks {
+func scriptChecksOf(c *engineconfig.Config) node.ScriptChecks {
 	switch {
 	case c.ScriptChecks:
 		return node.ScriptsAll
@@ -64,14 +64,14 @@ func scriptChecksOf(c *config.Config) node.ScriptChecks {
 	return node.ScriptsOff
 }
 
-func definitionsOf(c *config.Config) node.Definitions {
+func definitionsOf(c *engineconfig.Config) node.Definitions {
 	return node.Definitions{
 		Services: encodeBlocks(c.Definitions.Services), Checks: encodeBlocks(c.Definitions.Checks), NodeMeta: c.NodeMeta,
 		CheckUpdateInterval: c.CheckUpdateInterval,
 	}
 }
 
-func encodeBlocks(all []config.Definition) (texts []json.RawMessage) {
+func encodeBlocks(all []engineconfig.Definition) (texts []json.RawMessage) {
 	for _, d := range all {
 		text, _ := json.Marshal(d.Block) // the engine refuses an empty text
 		texts = append(texts, text)
@@ -80,7 +80,7 @@ func encodeBlocks(all []config.Definition) (texts []json.RawMessage) {
 }
 
 // dropInvalid removes the invalid services, checks, watches and node_meta from c, and returns why.
-func dropInvalid(c *config.Config) (errs []error) {
+func dropInvalid(c *engineconfig.Config) (errs []error) {
 	d, scripts := &c.Definitions, scriptChecksOf(c)
 	if err := (node.Definitions{NodeMeta: c.NodeMeta}).Validate(scripts); err != nil {
 		c.NodeMeta = nil
@@ -88,7 +88,7 @@ func dropInvalid(c *config.Config) (errs []error) {
 	}
 	// A definition's validity depends on the definitions before it. Search for the shortest invalid prefix of the list,
 	// and drop its last definition.
-	drop := func(list *[]config.Definition, with func([]json.RawMessage) node.Definitions) {
+	drop := func(list *[]engineconfig.Definition, with func([]json.RawMessage) node.Definitions) {
 		for texts := encodeBlocks(*list); len(texts) > 0 && with(texts).Validate(scripts) != nil; {
 			i := sort.Search(len(texts)-1, func(i int) bool { return with(texts[:i+1]).Validate(scripts) != nil })
 			errs = append(errs, (*list)[i].Refuse(with(texts[:i+1]).Validate(scripts)))
@@ -100,7 +100,7 @@ func dropInvalid(c *config.Config) (errs []error) {
 	drop(&d.Checks, func(texts []json.RawMessage) node.Definitions {
 		return node.Definitions{Services: services, Checks: texts}
 	})
-	d.Watches = slices.DeleteFunc(d.Watches, func(w config.Definition) bool {
+	d.Watches = slices.DeleteFunc(d.Watches, func(w engineconfig.Definition) bool {
 		_, err := watcher.Parse(w.Block)
 		if err != nil {
 			errs = append(errs, w.Refuse(err))
@@ -111,7 +111,7 @@ func dropInvalid(c *config.Config) (errs []error) {
 }
 
 // reloadLocal applies the agent tokens and the definitions of next. If a definition is invalid, all stay as they are.
-func reloadLocal(ctx context.Context, c, next *config.Config, n withWatches, log hclog.Logger) error {
+func reloadLocal(ctx context.Context, c, next *engineconfig.Config, n withWatches, log hclog.Logger) error {
 	if c.Access.ACLs == next.Access.ACLs { // otherwise the tokens belong to settings that need a restart
 		n.ReloadTokens(restrictionsOf(next).ACL)
 	}

@@ -14,10 +14,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 )
 
 // A node's name comes from its directory unless one is configured. The host name and the position in retry_join only
@@ -30,7 +30,7 @@ import (
 var errListed = errors.New("the cluster names its servers by their addresses")
 
 // chooseName returns the configuration with the name that the node runs under. With an error, it returns c.
-func chooseName(c *config.Config) (*config.Config, error) {
+func chooseName(c *engineconfig.Config) (*engineconfig.Config, error) {
 	if c.Client != nil {
 		return chooseClientName(c, machineID())
 	}
@@ -38,7 +38,7 @@ func chooseName(c *config.Config) (*config.Config, error) {
 }
 
 // chooseServerName is chooseName for a server. A store refuses a wrong name, so an identity that cannot be read does no harm.
-func chooseServerName(c *config.Config) *config.Config {
+func chooseServerName(c *engineconfig.Config) *engineconfig.Config {
 	id, err := readIdentity(c.Stores[0].Path)
 	switch {
 	case err == nil && id.Node == c.Node:
@@ -59,7 +59,7 @@ func chooseServerName(c *config.Config) *config.Config {
 
 // swapped reports whether a server of a numbered list has the address of another one. A list with other addresses may
 // number the servers differently, so only the certificate can then confirm the stored name.
-func swapped(c *config.Config, name, clusterID string) bool {
+func swapped(c *engineconfig.Config, name, clusterID string) bool {
 	if !c.Numbered() || !slices.ContainsFunc(c.Servers, func(s agentapi.Server) bool { return s.Name == name }) {
 		return false
 	}
@@ -71,18 +71,18 @@ func swapped(c *config.Config, name, clusterID string) bool {
 }
 
 // certifiedOnly reports whether the node's certificate is valid for c, and not for other.
-func certifiedOnly(c, other *config.Config) bool {
+func certifiedOnly(c, other *engineconfig.Config) bool {
 	return checkCerts(other) != nil && checkCerts(c) == nil
 }
 
-func checkCerts(c *config.Config) error {
+func checkCerts(c *engineconfig.Config) error {
 	_, err := openCerts(c, hclog.NewNullLogger())
 	return err
 }
 
 // nameAtReload returns the configuration next under the name of the running node. listed is the configuration with which
 // that started, before chooseName.
-func nameAtReload(next *config.Config, name string, listed *config.Config) *config.Config {
+func nameAtReload(next *engineconfig.Config, name string, listed *engineconfig.Config) *engineconfig.Config {
 	switch {
 	case next.OwnName == name:
 		return next.WithOwnName()
@@ -132,7 +132,7 @@ func readName(dir string) (savedName, error) {
 }
 
 // chooseClientName is chooseName for a client node.
-func chooseClientName(c *config.Config, machine string) (*config.Config, error) {
+func chooseClientName(c *engineconfig.Config, machine string) (*engineconfig.Config, error) {
 	if !c.DefaultName || c.Client.Dir == "" {
 		return c, nil
 	}
@@ -148,7 +148,7 @@ func chooseClientName(c *config.Config, machine string) (*config.Config, error) 
 }
 
 // recordName writes nameFile for a client node that has started under a default name.
-func recordName(c *config.Config, log hclog.Logger) {
+func recordName(c *engineconfig.Config, log hclog.Logger) {
 	if c.Client == nil || !c.DefaultName || c.Client.Dir == "" {
 		return
 	}

@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
 )
 
@@ -29,8 +29,8 @@ func TestClientNodeKeepsItsName(t *testing.T) {
 		if err := os.WriteFile(filepath.Join(dir, nameFile), []byte(tc.file), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		load := func(name string) *config.Config {
-			c, err := (&config.File{Server: new(false), NodeName: name, DataDir: dir, RetryJoin: []string{"127.0.0.1"}}).Config()
+		load := func(name string) *engineconfig.Config {
+			c, err := (&engineconfig.File{Server: new(false), NodeName: name, DataDir: dir, RetryJoin: []string{"127.0.0.1"}}).Config()
 			if err != nil {
 				t.Fatal(err)
 			}

@@ -16,16 +16,16 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/memlimit"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/bytesize"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
-func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config {
+func nodeConfig(c *engineconfig.Config, version string, log hclog.Logger) node.Config {
 	n := node.Config{
 		Cluster: c.Cluster.Name, ClusterID: c.Cluster.ID, Node: c.Node, NodeID: c.NodeID, Datacenter: c.Datacenter,
 		BindAddress: c.BindAddress, ServerPort: c.Ports.Server, HTTPPort: c.Ports.HTTP,
@@ -51,7 +51,7 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 	n.Locality, n.DNSAddress, n.Domain = c.Locality, c.DNSAddress, c.Domain
 	n.DNS = dnsOptions(c)
 	n.Listeners, n.Timing.SettleFor = listenersOf(c), c.Times.Stabilization
-	n.Timing.KeepDeadServers, n.ServersByNodeID = c.Times.KeepDeadServers, c.Defaults != config.HoldfastDefaults
+	n.Timing.KeepDeadServers, n.ServersByNodeID = c.Times.KeepDeadServers, c.Defaults != engineconfig.HoldfastDefaults
 	n.Timing.MinVoters = c.Times.MinVoters
 	n.Timing.ElectSoleVoter = true // the API opens after the election
 	n.Definitions, n.ScriptChecks = definitionsOf(c), scriptChecksOf(c)
@@ -79,14 +79,14 @@ func nodeConfig(c *config.Config, version string, log hclog.Logger) node.Config 
 	return n
 }
 
-func backupOf(c *config.Config) options.Backup {
+func backupOf(c *engineconfig.Config) options.Backup {
 	if c.Backup == nil {
 		return options.Backup{}
 	}
 	return *c.Backup
 }
 
-func serversOf(c *config.Config) (all []node.Server) {
+func serversOf(c *engineconfig.Config) (all []node.Server) {
 	for _, s := range c.Servers {
 		all = append(all, node.Server{Name: s.Name, Address: s.Address, Voter: s.Voter})
 	}
@@ -111,7 +111,7 @@ func maxSyncDefault(env *command.Env) (time.Duration, error) {
 }
 
 // datacenters converts the configuration of other datacenters, and loads their client certificates.
-func datacenters(all []config.OtherDatacenter) (out []node.Datacenter, err error) {
+func datacenters(all []engineconfig.OtherDatacenter) (out []node.Datacenter, err error) {
 	for _, d := range all {
 		to := node.Datacenter{Name: d.Name, Addresses: d.Addresses}
 		if d.CAFile != "" || d.CertFile != "" || d.KeyFile != "" {
@@ -128,7 +128,7 @@ func datacenters(all []config.OtherDatacenter) (out []node.Datacenter, err error
 }
 
 // dnsOptions converts dns_config, recursors and alt_domain for the engine.
-func dnsOptions(c *config.Config) node.DNSOptions {
+func dnsOptions(c *engineconfig.Config) node.DNSOptions {
 	duration := func(text string) time.Duration {
 		d, _ := time.ParseDuration(text) // validated; 0 if it is not set
 		return d
@@ -187,7 +187,7 @@ func limitsOf(l options.Limits, memory int64) node.Limits {
 	return out.WithDefaults()
 }
 
-func restrictionsOf(c *config.Config) node.Restrictions {
+func restrictionsOf(c *engineconfig.Config) node.Restrictions {
 	a := &c.Access
 	return node.Restrictions{
 		BlockedPaths: a.BlockedPaths, WritesFrom: a.WritesFrom, FilterMaxCost: c.Limits.FilterMaxCost, EnableDebug: a.EnableDebug, DisableCache: a.DisableCache,
@@ -201,7 +201,7 @@ func restrictionsOf(c *config.Config) node.Restrictions {
 }
 
 // unenforcedKeys describes the security keys that an engine on loopback starts without.
-func unenforcedKeys(c *config.Config) (all []api.Problem) {
+func unenforcedKeys(c *engineconfig.Config) (all []api.Problem) {
 	for _, u := range c.Unenforced {
 		all = append(all, api.Problem{Kind: string(health.Unenforced), What: "the security setting " + u.Key + " is not enforced", Why: u.Why, Next: u.Next})
 	}

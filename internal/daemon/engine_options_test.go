@@ -13,13 +13,13 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 )
 
-// An option that needs no special handling reaches the node only through Config.Options. config.TestPlainOptions covers the
+// An option that needs no special handling reaches the node only through Config.Options. engineconfig.TestPlainOptions covers the
 // path from a spec to the configuration. This test fails if nodeConfig omits the assignment.
 func TestOptionsReachTheNode(t *testing.T) {
-	c := &config.Config{Spec: new(agentapi.Spec)}
+	c := &engineconfig.Config{Spec: new(agentapi.Spec)}
 	fill(reflect.ValueOf(&c.Options).Elem())
 	if diff := cmp.Diff(c.Options, nodeConfig(c, "test", nil).Options); diff != "" {
 		t.Errorf("-configured +passed to the node:\n%s", diff)
@@ -73,7 +73,7 @@ func TestHelpListsReloadableOptions(t *testing.T) {
 // TestHelpListsFileKeys covers the keys that are not options, which the help lists by hand. It fails if autopilot is
 // removed from the help.
 func TestHelpListsFileKeys(t *testing.T) {
-	for f := range reflect.TypeFor[config.File]().Fields() {
+	for f := range reflect.TypeFor[engineconfig.File]().Fields() {
 		key, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		if key != "-" && !regexp.MustCompile(`\b`+key+`\b`).MatchString(engineCommand.Help) {
 			t.Errorf("the help of holdfast engine lacks the key %s", key)

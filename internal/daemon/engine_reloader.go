@@ -17,19 +17,19 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/logs"
 )
 
 // nextConfig is the content of the configuration files at a reload, or why they cannot be used.
 type nextConfig struct {
-	config *config.Config
+	config *engineconfig.Config
 	sinks  *logs.Config
 	err    error
 }
 
 // readNext reads the configuration files of the running node with the given name. listed is as in nameAtReload.
-func readNext(name string, listed *config.Config, load func() (*config.Config, error)) nextConfig {
+func readNext(name string, listed *engineconfig.Config, load func() (*engineconfig.Config, error)) nextConfig {
 	next, err := load()
 	if err != nil {
 		return nextConfig{err: err}
@@ -106,7 +106,7 @@ func (r *reloader) request(ctx context.Context) error {
 }
 
 // checkReload returns why a node that runs with c cannot reload a configuration.
-func checkReload(c *config.Config, read nextConfig) error {
+func checkReload(c *engineconfig.Config, read nextConfig) error {
 	if read.err != nil {
 		return read.err
 	}
@@ -115,7 +115,7 @@ func checkReload(c *config.Config, read nextConfig) error {
 
 // reload applies the settings that can change at run time, and logs those that require a restart. If that is all that
 // remains, it returns an *api.RestartRequiredError. The returned error is also logged.
-func reload(ctx context.Context, c *config.Config, n withWatches, sinks *logs.Logs, read nextConfig) error {
+func reload(ctx context.Context, c *engineconfig.Config, n withWatches, sinks *logs.Logs, read nextConfig) error {
 	log, next := sinks.Logger(), read.config
 	if err := checkReload(c, read); err != nil {
 		log.Error("reload: the configuration is invalid; nothing was changed", "error", err)
@@ -169,7 +169,7 @@ func reload(ctx context.Context, c *config.Config, n withWatches, sinks *logs.Lo
 
 // pendingRestart returns the differences between the running configuration and next that a reload has not applied. The values
 // of a change are empty if they may be secret.
-func pendingRestart(c, next *config.Config) (changes []agentapi.Change) {
+func pendingRestart(c, next *engineconfig.Config) (changes []agentapi.Change) {
 	if c.Running != nil {
 		changes = agentapi.Compare(c.Running.Values, next.Running.Values, c.Node)
 	} else {
@@ -188,7 +188,7 @@ func pendingRestart(c, next *config.Config) (changes []agentapi.Change) {
 }
 
 // reloadServer applies the settings that only servers have. It returns an error for each one that was refused.
-func reloadServer(n *node.Node, next *config.Config, log hclog.Logger) (refused []error) {
+func reloadServer(n *node.Node, next *engineconfig.Config, log hclog.Logger) (refused []error) {
 	if next.Finds != nil {
 		log.Debug("reload: the servers are discovered, not listed")
 	} else if err := n.SetServers(serversOf(next)); err != nil {

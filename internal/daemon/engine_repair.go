@@ -15,7 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 )
 
 // The backoff between the starts of an engine that has a corrupt file.
@@ -28,7 +28,7 @@ const (
 const repairWait = 15 * time.Second
 
 // startRepairing is startNode, but returns errStopped if a signal ends the wait for a repair.
-func startRepairing(ctx context.Context, c *config.Config, cfg node.Config) (runningNode, error) {
+func startRepairing(ctx context.Context, c *engineconfig.Config, cfg node.Config) (runningNode, error) {
 	signaled, stop := signal.NotifyContext(ctx, syscall.SIGINT, syscall.SIGTERM)
 	defer stop()
 	cfg.RepairWait = repairWait
@@ -45,7 +45,7 @@ type restartError struct{ error }
 
 // startFailed returns the error of an engine that did not start. If a repair is pending, an engine with an agent exits,
 // and the agent restarts it and shows the reason in its status. An engine without an agent retries in the same process.
-func startFailed(c *config.Config, err error) error {
+func startFailed(c *engineconfig.Config, err error) error {
 	switch {
 	case errors.Is(err, errListed):
 		return err
@@ -60,7 +60,7 @@ func startFailed(c *config.Config, err error) error {
 // restartAfter stops an engine that has failed because of a corrupt file, so that it can start again. The shutdown times
 // out if raft is waiting for a write that the corrupt log will never complete. In that case the process exits if it has an
 // agent, and otherwise executes its own binary again.
-func restartAfter(cause error, c *config.Config, n runningNode, signals <-chan os.Signal) error {
+func restartAfter(cause error, c *engineconfig.Config, n runningNode, signals <-chan os.Signal) error {
 	ctx, cancel := context.WithTimeout(context.Background(), shutdownTimeout)
 	defer cancel()
 	if n.Shutdown(ctx) == nil {
@@ -78,7 +78,7 @@ func restartAfter(cause error, c *config.Config, n runningNode, signals <-chan o
 }
 
 // hasAgent reports whether a host agent wrote the configuration, and so restarts the engine.
-func hasAgent(c *config.Config) bool { return len(c.StoreIDs) > 0 }
+func hasAgent(c *engineconfig.Config) bool { return len(c.StoreIDs) > 0 }
 
 // restartForRepairs calls serve until it returns something other than a restartError, or a signal stops the process.
 // waiting is called before each pause.

@@ -19,7 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -66,7 +66,7 @@ func startHasty(t *testing.T, hcl string) *hastyCluster {
 
 func (c *hastyCluster) start(i int) {
 	own := fmt.Sprintf(`bind_addr = "127.86.0.%d" data_dir = "%s/%[1]d" ports { server = %[3]d http = %d }`, i+1, c.dir, c.ports[0], c.ports[1])
-	source, err := config.Input{Fragments: []string{c.hcl, own}}.Load()
+	source, err := engineconfig.Input{Fragments: []string{c.hcl, own}}.Load()
 	if err != nil {
 		c.Fatal(err)
 	}

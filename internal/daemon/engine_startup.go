@@ -17,18 +17,18 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/datadir"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/sockerr"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // defaultServerPort is used for a server address without a port.
 const defaultServerPort = 8300
 
-func startNode(ctx context.Context, c *config.Config, cfg node.Config) (runningNode, error) {
+func startNode(ctx context.Context, c *engineconfig.Config, cfg node.Config) (runningNode, error) {
 	if c.Client == nil {
 		return node.Start(ctx, cfg)
 	}
@@ -47,7 +47,7 @@ func startNode(ctx context.Context, c *config.Config, cfg node.Config) (runningN
 
 // keepID replaces derived IDs with those recorded in the stores. The cluster's differs if a server has changed its address
 // since the stores were created, and the node's if it was derived in a second cluster that the server has left.
-func keepID(c *config.Config) {
+func keepID(c *engineconfig.Config) {
 	if !c.DerivedID && hasAgent(c) {
 		return
 	}
@@ -59,7 +59,7 @@ func keepID(c *config.Config) {
 		if c.DerivedID {
 			setClusterID(c, id.ClusterID)
 		}
-		if c.NodeID == config.NodeID(id.ClusterID, c.Node) {
+		if c.NodeID == engineconfig.NodeID(id.ClusterID, c.Node) {
 			c.NodeID = id.NodeID
 		}
 		return
@@ -67,9 +67,9 @@ func keepID(c *config.Config) {
 }
 
 // setClusterID replaces the cluster ID, and a node ID that was derived from it.
-func setClusterID(c *config.Config, id string) {
-	if c.NodeID == config.NodeID(c.Cluster.ID, c.Node) {
-		c.NodeID = config.NodeID(id, c.Node)
+func setClusterID(c *engineconfig.Config, id string) {
+	if c.NodeID == engineconfig.NodeID(c.Cluster.ID, c.Node) {
+		c.NodeID = engineconfig.NodeID(id, c.Node)
 	}
 	c.Cluster.ID = id
 }
@@ -90,7 +90,7 @@ func readIdentity(path string) (store.Identity, error) {
 
 // initStores initializes each empty store that has no configured ID, and creates the side disk's directory. Stores with
 // an ID are skipped: the agent assigns IDs, and under an agent an empty directory means that the disk is not mounted.
-func initStores(c *config.Config, log hclog.Logger) error {
+func initStores(c *engineconfig.Config, log hclog.Logger) error {
 	if c.SideDisk != nil && len(c.StoreIDs) == 0 {
 		if err := os.MkdirAll(c.SideDisk.Path, 0o700); err != nil {
 			return err

@@ -6,8 +6,8 @@ package daemon
 import (
 	"errors"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // Under the name consul, releases up to 0.5.0 checked the Host header and the roles of certificates, and kept the server port on
@@ -23,7 +23,7 @@ const (
 
 // hasStrictChecks returns the value of File.StrictChecks. A directory that cannot be read has the strict checks, and so has a
 // client node without a directory, whose configuration Consul would refuse.
-func hasStrictChecks(f *config.File) bool {
+func hasStrictChecks(f *engineconfig.File) bool {
 	if isClient(f) {
 		recorded, _ := findFile(f.DataDir, consulChecksFile)
 		return f.DataDir == "" || !recorded && hasRunAsClient(f.DataDir)

@@ -11,8 +11,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // A server keeps the checks of its first start, also if it has found its cluster only later.
@@ -22,7 +22,7 @@ func TestServerKeepsItsChecks(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := hasStrictChecks(&config.File{DataDir: dir}); got != want {
+		if got := hasStrictChecks(&engineconfig.File{DataDir: dir}); got != want {
 			t.Errorf("%s has the strict checks: %t, want %t", what, got, want)
 		}
 	}

@@ -11,9 +11,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/logs"
 )
 
 // After a repair, the engine uses and reports the log sinks of its configuration. The agent compares that report with its spec.
@@ -24,7 +24,7 @@ func TestRestartForRepairAppliesLogging(t *testing.T) {
 		t.Fatal(err)
 	}
 	flags := flag.NewFlagSet("engine", flag.ContinueOnError)
-	l := newLoader(&command.Env{Getenv: func(string) string { return "" }}, flags, config.HoldfastDefaults)
+	l := newLoader(&command.Env{Getenv: func(string) string { return "" }}, flags, engineconfig.HoldfastDefaults)
 	if err := flags.Parse([]string{"-data-dir", dir, "-log-config-file", file, "-log-level", "debug"}); err != nil {
 		t.Fatal(err)
 	}

@@ -18,9 +18,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/enroll"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
@@ -35,7 +35,7 @@ var (
 )
 
 // complete builds the configuration. A cluster without a configured ID takes the one in its CA, if that has one.
-func complete(f *config.File) (*config.Config, error) {
+func complete(f *engineconfig.File) (*engineconfig.Config, error) {
 	if ca, _, _ := f.CertFiles(); ca != "" && f.Cluster.ID == "" {
 		trust, err := tolerance(f.Profile()).LoadTrust(ca, "", time.Now())
 		if err != nil {
@@ -53,7 +53,7 @@ func complete(f *config.File) (*config.Config, error) {
 func tolerance(p profile.Profile) pki.Scope { return pki.Scope{Rules: profile.TLSRules{Profile: p}} }
 
 // withToken builds the configuration of a node with the cluster's own CA, which does not accept the gossip key for enrollment.
-func withToken(f *config.File) (*config.Config, error) {
+func withToken(f *engineconfig.File) (*engineconfig.Config, error) {
 	c, err := build(f)
 	if err == nil && c.TLS.Enrolls() && c.TLS.Enrollment.TokenFile == "" && c.TLS.Enrollment.Token == "" {
 		return nil, &agentapi.Error{What: "the configuration is refused", Why: "auto_encrypt.tls needs a token with the enroll permission",
@@ -63,7 +63,7 @@ func withToken(f *config.File) (*config.Config, error) {
 }
 
 // build builds the configuration without reading certificates.
-func build(f *config.File) (*config.Config, error) {
+func build(f *engineconfig.File) (*engineconfig.Config, error) {
 	c, err := f.Config()
 	if err == nil && c.TLS != nil {
 		c.TLS.Domain = f.Domain
@@ -72,7 +72,7 @@ func build(f *config.File) (*config.Config, error) {
 }
 
 // openCerts opens an engine's certificates, or returns nil without TLS and for a node that enrolls. They must match the node, its role and its cluster.
-func openCerts(c *config.Config, log hclog.Logger) (*pki.Certs, error) {
+func openCerts(c *engineconfig.Config, log hclog.Logger) (*pki.Certs, error) {
 	if c.TLS == nil || c.TLS.Enrolls() {
 		return nil, nil
 	}
@@ -107,19 +107,19 @@ func reportWeaknesses(cfg *node.Config, certs weaknessLister) {
 }
 
 // tlsOptions returns the options for the certificates of the server port.
-func tlsOptions(c *config.Config, log hclog.Logger) pki.Options {
+func tlsOptions(c *engineconfig.Config, log hclog.Logger) pki.Options {
 	https := &c.Listeners.HTTPSOptions
 	return pki.Options{
 		AnyClient: c.TLS.AnyClient, AllowTLS12: https.AllowTLS12, CipherSuites: https.CipherSuites, Server: c.Client == nil, Scope: scopeOf(c), Logger: log,
 	}
 }
 
-func scopeOf(c *config.Config) pki.Scope {
+func scopeOf(c *engineconfig.Config) pki.Scope {
 	return pki.Scope{Datacenter: c.Datacenter, Domain: c.TLS.Domain, Rules: c.TLS.Rules}
 }
 
 // openHTTPSCerts opens the certificates of HTTPS, or returns nil if it has those of the server port.
-func openHTTPSCerts(c *config.Config, log hclog.Logger) (*pki.Certs, error) {
+func openHTTPSCerts(c *engineconfig.Config, log hclog.Logger) (*pki.Certs, error) {
 	o := &c.Listeners.HTTPSOptions
 	if o.Own.Cert == "" {
 		return nil, nil
@@ -130,7 +130,7 @@ func openHTTPSCerts(c *config.Config, log hclog.Logger) (*pki.Certs, error) {
 	})
 }
 
-func issuerOf(c *config.Config, certs *pki.Certs) *enroll.Issuer {
+func issuerOf(c *engineconfig.Config, certs *pki.Certs) *enroll.Issuer {
 	e := c.TLS.Enrollment
 	return &enroll.Issuer{
 		Certs: certs, Dir: pki.Dir(filepath.Dir(c.TLS.CA)), ExternalKey: c.TLS.CAKey(), Scope: scopeOf(c), TTL: e.TTL,
@@ -139,7 +139,7 @@ func issuerOf(c *config.Config, certs *pki.Certs) *enroll.Issuer {
 }
 
 // allowEnrollment makes a server with auto_encrypt.allow_tls issue certificates.
-func allowEnrollment(c *config.Config, cfg *node.Config, certs *pki.Certs) {
+func allowEnrollment(c *engineconfig.Config, cfg *node.Config, certs *pki.Certs) {
 	if c.TLS.Enrollment.TTL == 0 {
 		return
 	}
@@ -151,7 +151,7 @@ func allowEnrollment(c *config.Config, cfg *node.Config, certs *pki.Certs) {
 }
 
 // followAuthorities lets a client node with a configured certificate verify those that have enrolled, until ctx is done.
-func followAuthorities(ctx context.Context, c *config.Config, cfg *node.Config, certs *pki.Certs) {
+func followAuthorities(ctx context.Context, c *engineconfig.Config, cfg *node.Config, certs *pki.Certs) {
 	if c.Client == nil {
 		return
 	}
@@ -164,7 +164,7 @@ const maxTokenFile = 4 << 10
 
 // enrollNode waits until a client node with auto_encrypt.tls has a certificate, and then renews it until ctx is done. It
 // returns errStopped after SIGINT or SIGTERM.
-func enrollNode(ctx context.Context, c *config.Config, cfg *node.Config) error {
+func enrollNode(ctx context.Context, c *engineconfig.Config, cfg *node.Config) error {
 	e, log := c.TLS.Enrollment, cfg.Logger.Named("tls")
 	address, _, _ := net.SplitHostPort(c.Client.Advertise) // validated
 	cfg.Gossip.Lookup = lookup(c.Client.Join, defaultServerPort, cfg.Logger)

@@ -6,13 +6,13 @@ package daemon
 import (
 	"path/filepath"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/agenttokens"
 )
 
 // addDeclaredTokens adds the tokens that a host agent has written next to the first configuration file. Such an engine
 // also persists the tokens that are set through the API, because any apply may restart it.
-func addDeclaredTokens(c *config.Config) error {
+func addDeclaredTokens(c *engineconfig.Config) error {
 	if c.Running == nil || len(c.Running.Files) == 0 {
 		return nil
 	}

@@ -9,10 +9,10 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/autojoin"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/autojoin"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 )
 
 const noDatacenterName = "other datacenters accept only a certificate of an external CA with the name server.DATACENTER.DOMAIN"
@@ -21,7 +21,7 @@ const noDatacenterName = "other datacenters accept only a certificate of an exte
 func unfitForWAN(certs *pki.Certs) bool { return certs != nil && !certs.Current().NamesDatacenter() }
 
 // joinWAN gives a server with retry_join_wan its WAN port, or else a problem. certs is nil without TLS.
-func joinWAN(c *config.Config, cfg *node.Config, certs *pki.Certs) {
+func joinWAN(c *engineconfig.Config, cfg *node.Config, certs *pki.Certs) {
 	w := c.WAN
 	if w == nil {
 		return

@@ -13,12 +13,12 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/logs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
 const logMaxSyncVariable = "HOLDFAST_LOG_MAX_SYNC_DURATION"
@@ -68,7 +68,7 @@ exits when a write exceeds it. 0 disables the limit.`
 //
 // The channel receives one error if a log file stalls and the policy requires an exit. The receiver must shut the
 // engine down gracefully. If that takes too long, the process exits.
-func openLogs(env *command.Env, c *config.Config, policy *logStallPolicy) (*logs.Logs, <-chan error, error) {
+func openLogs(env *command.Env, c *engineconfig.Config, policy *logStallPolicy) (*logs.Logs, <-chan error, error) {
 	sinks, err := readLogs(c)
 	if err != nil {
 		return nil, nil, err
@@ -100,7 +100,7 @@ func openLogs(env *command.Env, c *config.Config, policy *logStallPolicy) (*logs
 
 // readLogs returns the sinks of a configuration. It reads logs.yaml, if there is one, and adds its sinks to c.Running
 // and its warnings to c.Warnings.
-func readLogs(c *config.Config) (sinks *logs.Config, err error) {
+func readLogs(c *engineconfig.Config) (sinks *logs.Config, err error) {
 	sinks = logs.Default()
 	if c.LogConfigFile != "" {
 		if sinks, err = logs.Read(c.LogConfigFile); err != nil {
@@ -123,7 +123,7 @@ func readLogs(c *config.Config) (sinks *logs.Config, err error) {
 }
 
 // logMaxSync returns the time limit for one write to a log file. Zero disables the limit.
-func logMaxSync(env *command.Env, c *config.Config) (time.Duration, error) {
+func logMaxSync(env *command.Env, c *engineconfig.Config) (time.Duration, error) {
 	v := env.Getenv(logMaxSyncVariable)
 	switch {
 	case v == "" && c.WALFailover.Mode == "disabled":

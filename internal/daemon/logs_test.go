@@ -15,10 +15,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/logs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 

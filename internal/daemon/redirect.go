@@ -16,8 +16,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
@@ -70,7 +70,7 @@ type redirectReport struct {
 }
 
 func defineRedirect(env *command.Env, flags *flag.FlagSet) command.Action {
-	l := newLoader(env, flags, config.HoldfastDefaults)
+	l := newLoader(env, flags, engineconfig.HoldfastDefaults)
 	flags.VisitAll(func(f *flag.Flag) {
 		if f.Name != "config-dir" && f.Name != "config-file" {
 			f.Usage = "" // the help of holdfast engine documents these flags
@@ -112,7 +112,7 @@ func defineRedirect(env *command.Env, flags *flag.FlagSet) command.Action {
 }
 
 // loadClient returns the configuration of a client node, without reading its certificates. The engine may get its role from a flag.
-func (l *loader) loadClient() (*config.Config, error) {
+func (l *loader) loadClient() (*engineconfig.Config, error) {
 	said, err := l.source().Load()
 	if err != nil {
 		return nil, err
@@ -125,7 +125,7 @@ func (l *loader) loadClient() (*config.Config, error) {
 	return c, nil
 }
 
-func (f redirectFlags) run(ctx context.Context, c *config.Config) (r redirectReport, err error) {
+func (f redirectFlags) run(ctx context.Context, c *engineconfig.Config) (r redirectReport, err error) {
 	r.Redirected = !f.undo
 	r.Plan, err = redirect.NewPlan(c.ConsulAgent, c.OwnListeners())
 	if err != nil {
@@ -152,7 +152,7 @@ func (f redirectFlags) run(ctx context.Context, c *config.Config) (r redirectRep
 }
 
 // awaitNode waits until the node can take the agent's clients.
-func awaitNode(ctx context.Context, c *config.Config, plan redirect.Plan, limit time.Duration) error {
+func awaitNode(ctx context.Context, c *engineconfig.Config, plan redirect.Plan, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	var last error
@@ -171,7 +171,7 @@ func awaitNode(ctx context.Context, c *config.Config, plan redirect.Plan, limit 
 }
 
 // checkNode returns why the node is not ready. One without plain HTTP only has to listen, because its status needs credentials.
-func checkNode(ctx context.Context, c *config.Config, plan redirect.Plan) error {
+func checkNode(ctx context.Context, c *engineconfig.Config, plan redirect.Plan) error {
 	if err := plan.CheckNode(); err != nil {
 		return err
 	}

@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 )
 
 var startCommand = command.Command{
@@ -85,7 +85,7 @@ type start struct {
 	insecure                                     bool
 }
 
-func (s *start) load() (*config.Config, error) {
+func (s *start) load() (*engineconfig.Config, error) {
 	f, err := s.file()
 	if err != nil {
 		return nil, err
@@ -105,7 +105,7 @@ func (s *start) load() (*config.Config, error) {
 }
 
 // file turns the flags into the keys of a configuration.
-func (s *start) file() (*config.File, error) {
+func (s *start) file() (*engineconfig.File, error) {
 	if s.insecure && s.certs != "" {
 		return nil, command.Usage("--insecure and --certs-dir=%s are mutually exclusive: omit one", s.certs)
 	}
@@ -116,14 +116,14 @@ func (s *start) file() (*config.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &config.File{
-		Cluster:     config.Cluster{Name: s.cluster},
+	f := &engineconfig.File{
+		Cluster:     engineconfig.Cluster{Name: s.cluster},
 		HTTPHosts:   s.hosts,
 		WALFailover: failover, Locality: s.locality,
 		LogLevel: s.level, LogConfigFile: s.logs,
 	}
 	for _, v := range s.stores {
-		st, err := config.ParseStore(v)
+		st, err := engineconfig.ParseStore(v)
 		if err != nil {
 			return nil, err
 		}
@@ -166,7 +166,7 @@ func (s *start) file() (*config.File, error) {
 
 // absoluteFailover makes the paths in --wal-failover absolute, like those in --store.
 func absoluteFailover(value string) (string, error) {
-	f, side, err := config.ParseFailover(value)
+	f, side, err := engineconfig.ParseFailover(value)
 	if err != nil {
 		return "", err
 	}
@@ -180,7 +180,7 @@ func absoluteFailover(value string) (string, error) {
 			return "", err
 		}
 	}
-	return config.FailoverString(f, side), nil
+	return engineconfig.FailoverString(f, side), nil
 }
 
 // hostPort splits host[:port]. An omitted part is returned as its zero value.

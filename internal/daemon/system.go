@@ -7,16 +7,16 @@ import (
 	"runtime"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 )
 
 // systemsHelp ends the help of the commands that run an engine.
 const systemsHelp = `Servers require Linux. On macOS and Windows, only -dev and client nodes run.`
 
 // checkSystem refuses a server outside Linux, where what it writes is not known to survive a crash. system is a value of GOOS.
-func checkSystem(system string, c *config.Config) error {
-	if system == "linux" || c.Client != nil || c.Defaults == config.DevDefaults && isAlone(c) {
+func checkSystem(system string, c *engineconfig.Config) error {
+	if system == "linux" || c.Client != nil || c.Defaults == engineconfig.DevDefaults && isAlone(c) {
 		return nil
 	}
 	return command.ConfigError{Err: &agentapi.Error{
@@ -26,7 +26,7 @@ func checkSystem(system string, c *config.Config) error {
 }
 
 // isAlone reports whether a server bootstraps a cluster by itself, and names no other server.
-func isAlone(c *config.Config) bool {
+func isAlone(c *engineconfig.Config) bool {
 	if c.Finds != nil {
 		return c.Finds.Expect == 1 && len(c.Finds.Join) == 0
 	}

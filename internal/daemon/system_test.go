@@ -6,21 +6,21 @@ package daemon
 import (
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 )
 
 func TestOnlyLinuxRunsServersThatKeepData(t *testing.T) {
 	for _, tc := range []struct {
 		name      string
-		config    config.Config
+		config    engineconfig.Config
 		elsewhere bool
 	}{
-		{"a server", config.Config{}, false},
-		{"a server of consul agent", config.Config{Defaults: config.ConsulDefaults}, false},
-		{"a development server", config.Config{Defaults: config.DevDefaults, Finds: &config.Finds{Expect: 1}}, true},
-		{"one that joins", config.Config{Defaults: config.DevDefaults, Finds: &config.Finds{Expect: 1, Join: []string{"a"}}}, false},
-		{"one of three", config.Config{Defaults: config.DevDefaults, Finds: &config.Finds{Expect: 3}}, false},
-		{"a client node", config.Config{Client: &config.Client{}}, true},
+		{"a server", engineconfig.Config{}, false},
+		{"a server of consul agent", engineconfig.Config{Defaults: engineconfig.ConsulDefaults}, false},
+		{"a development server", engineconfig.Config{Defaults: engineconfig.DevDefaults, Finds: &engineconfig.Finds{Expect: 1}}, true},
+		{"one that joins", engineconfig.Config{Defaults: engineconfig.DevDefaults, Finds: &engineconfig.Finds{Expect: 1, Join: []string{"a"}}}, false},
+		{"one of three", engineconfig.Config{Defaults: engineconfig.DevDefaults, Finds: &engineconfig.Finds{Expect: 3}}, false},
+		{"a client node", engineconfig.Config{Client: &engineconfig.Client{}}, true},
 	} {
 		for _, system := range []string{"linux", "darwin", "windows"} {
 			err := checkSystem(system, &tc.config)

@@ -13,9 +13,9 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
@@ -42,7 +42,7 @@ It also refuses malformed values that the engine accepts, such as an address wit
   $ holdfast validate -consul -json /etc/consul.d
   $ holdfast validate -consul -changes /etc/consul.d > /etc/consul.d/zz-holdfast.hcl`,
 	Define: func(env *command.Env, flags *flag.FlagSet) func(context.Context, []string) error {
-		l := newLoader(env, flags, config.HoldfastDefaults)
+		l := newLoader(env, flags, engineconfig.HoldfastDefaults)
 		flags.VisitAll(func(f *flag.Flag) { f.Usage = "" }) // the help of holdfast engine documents these flags
 		asConsul := flags.Bool("consul", env.Profile.Has(profile.AgentIsEngine), "use the defaults of consul agent")
 		asJSON := flags.Bool("json", false, "print JSON")
@@ -88,8 +88,8 @@ It also refuses malformed values that the engine accepts, such as an address wit
 	},
 }
 
-func printReport(env *command.Env, r *config.Report) error {
-	count := map[config.Verdict]int{}
+func printReport(env *command.Env, r *engineconfig.Report) error {
+	count := map[engineconfig.Verdict]int{}
 	table := command.NewTable(env.Stdout)
 	table.Row("Key", "Verdict", "Source", "Reason")
 	var refusals []string
@@ -102,7 +102,7 @@ func printReport(env *command.Env, r *config.Report) error {
 		if k.Next != "" {
 			reason += ". " + k.Next
 		}
-		if k.Verdict == config.Refused {
+		if k.Verdict == engineconfig.Refused {
 			if !strings.Contains(reason, k.Name) {
 				reason = k.Name + ": " + reason
 			}
@@ -137,16 +137,16 @@ func printReport(env *command.Env, r *config.Report) error {
 	if !r.Valid {
 		result = "not valid"
 	}
-	counts := fmt.Sprintf("%d obeyed, %d ignored, %d refused", count[config.Obeyed], count[config.Ignored], count[config.Refused])
-	if n := count[config.Unchecked]; n > 0 {
+	counts := fmt.Sprintf("%d obeyed, %d ignored, %d refused", count[engineconfig.Obeyed], count[engineconfig.Ignored], count[engineconfig.Refused])
+	if n := count[engineconfig.Unchecked]; n > 0 {
 		counts += fmt.Sprintf(", %d unchecked", n)
 	}
 	fmt.Fprintf(env.Stdout, "Configuration is %s: %s.\n", result, counts)
 	return nil
 }
 
-func printChanges(env *command.Env, changes []config.Change) {
-	for line := range strings.Lines(config.FormatChanges(changes)) {
+func printChanges(env *command.Env, changes []engineconfig.Change) {
+	for line := range strings.Lines(engineconfig.FormatChanges(changes)) {
 		printable.Fprintf(env.Stdout, "%s\n", strings.TrimSuffix(line, "\n"))
 	}
 }

@@ -13,16 +13,16 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // check does what the engine does with a configuration before it opens stores and listeners.
-func (l *loader) check(said *config.Source) (*config.Config, error) {
+func (l *loader) check(said *engineconfig.Source) (*engineconfig.Config, error) {
 	c, incomplete := l.complete(said)
 	if incomplete != nil { // if only the CA file is at fault, the keys can still be checked
 		var err error
@@ -47,7 +47,7 @@ func (l *loader) check(said *config.Source) (*config.Config, error) {
 }
 
 // otherFaults returns the errors, some of them nil, of the files other than the node's certificates and stores.
-func otherFaults(c *config.Config) []error {
+func otherFaults(c *engineconfig.Config) []error {
 	_, err := readLogs(c)
 	faults := []error{err}
 	for i := range c.Datacenters {
@@ -58,7 +58,7 @@ func otherFaults(c *config.Config) []error {
 }
 
 // checkCertificates reads the certificates of the node, and validates what it would start with.
-func (l *loader) checkCertificates(c *config.Config) error {
+func (l *loader) checkCertificates(c *engineconfig.Config) error {
 	log := hclog.NewNullLogger()
 	if !c.TLS.Enrolls() || c.Listeners.HTTPSOptions.Own.Cert != c.TLS.Cert { // otherwise the certificate does not exist yet
 		certs, err := openHTTPSCerts(c, log)
@@ -91,7 +91,7 @@ func (l *loader) checkCertificates(c *config.Config) error {
 }
 
 // warnOfWeaknesses adds the weaknesses of certs, which may be nil, to the warnings.
-func warnOfWeaknesses(c *config.Config, certs *pki.Certs) {
+func warnOfWeaknesses(c *engineconfig.Config, certs *pki.Certs) {
 	if certs == nil {
 		return
 	}
@@ -104,7 +104,7 @@ func warnOfWeaknesses(c *config.Config, certs *pki.Certs) {
 
 // checkIssuer returns why a server with auto_encrypt.allow_tls cannot sign, which does not prevent its start. It does not
 // need the server's own certificate, and leaves a fault of the CA file to checkCertificates.
-func checkIssuer(c *config.Config) error {
+func checkIssuer(c *engineconfig.Config) error {
 	if c.Client != nil || c.TLS == nil || c.TLS.Enrollment.TTL == 0 {
 		return nil
 	}
@@ -115,7 +115,7 @@ func checkIssuer(c *config.Config) error {
 }
 
 // checkStores refuses a directory that has the files of another store, such as Consul's, or a damaged identity.
-func checkStores(c *config.Config) error {
+func checkStores(c *engineconfig.Config) error {
 	for _, s := range c.Stores {
 		if _, err := store.ReadBeside(s.Path, unrelatedEntries(s.Path)); errors.Is(err, store.ErrForeign) || errors.Is(err, store.ErrCorrupt) {
 			return err
@@ -125,20 +125,20 @@ func checkStores(c *config.Config) error {
 }
 
 // changes returns all changes that the configuration needs.
-func (l *loader) changes() []config.Change {
-	return l.source().Changes(func(s *config.Source) (*config.Config, error) { return l.completeWith(s, build) }, l.fileChanges)
+func (l *loader) changes() []engineconfig.Change {
+	return l.source().Changes(func(s *engineconfig.Source) (*engineconfig.Config, error) { return l.completeWith(s, build) }, l.fileChanges)
 }
 
 // fileChanges returns the changes that the files of a configuration need, once its keys are valid.
-func (l *loader) fileChanges(said *config.Source, certificates bool) (changes []config.Change) {
+func (l *loader) fileChanges(said *engineconfig.Source, certificates bool) (changes []engineconfig.Change) {
 	c, err := l.completeWith(said, build)
 	if err != nil {
-		return []config.Change{changeFor(err)}
+		return []engineconfig.Change{changeFor(err)}
 	}
 	if err := checkStores(c); err != nil {
 		change := changeFor(err)
 		if dir := said.File.DataDir; len(said.File.Stores) == 0 && !l.setsFlag("data_dir") {
-			change = config.Change{Why: "data_dir: " + dir + " has the files of another store, and stays as it is", Add: fmt.Sprintf("data_dir = %q", dir+"-holdfast")}
+			change = engineconfig.Change{Why: "data_dir: " + dir + " has the files of another store, and stays as it is", Add: fmt.Sprintf("data_dir = %q", dir+"-holdfast")}
 		}
 		changes = append(changes, change)
 	}
@@ -155,7 +155,7 @@ func (l *loader) fileChanges(said *config.Source, certificates bool) (changes []
 }
 
 // certificateErrors returns the errors, some of them nil, of the node's certificates. c was built without reading them.
-func (l *loader) certificateErrors(said *config.Source, c *config.Config) []error {
+func (l *loader) certificateErrors(said *engineconfig.Source, c *engineconfig.Config) []error {
 	if faults := certificateFaults(c); len(faults) > 0 {
 		return faults
 	}
@@ -172,7 +172,7 @@ func (l *loader) setsFlag(key string) bool {
 }
 
 // certificateFaults returns an error for each certificate file that is missing or has the wrong mode.
-func certificateFaults(c *config.Config) []error {
+func certificateFaults(c *engineconfig.Config) []error {
 	var node pki.Paths
 	https := pki.Paths(c.Listeners.HTTPSOptions.Own)
 	switch {
@@ -190,10 +190,10 @@ func certificateFaults(c *config.Config) []error {
 	return faults
 }
 
-func changeFor(err error) config.Change {
+func changeFor(err error) engineconfig.Change {
 	if r, ok := errors.AsType[*enrollproto.Refusal](err); ok {
-		return config.Change{Why: r.Why, Next: r.Next}
+		return engineconfig.Change{Why: r.Why, Next: r.Next}
 	}
 	p := problem.Of(err)
-	return config.Change{Why: p.Why, Next: p.Next}
+	return engineconfig.Change{Why: p.Why, Next: p.Next}
 }

@@ -19,8 +19,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )

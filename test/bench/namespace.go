@@ -14,8 +14,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
 )
 
 // inside is the environment variable that marks the process in the namespaces. Its value is the work directory.

@@ -29,9 +29,9 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/enroll"
 	enrollauth "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/authority"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"

@@ -20,7 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 )
 
@@ -53,20 +53,20 @@ const snapshotThreshold = 200
 
 // configuration returns the content of the configuration file. Segments and snapshot thresholds are small, so that there
 // are many of both.
-func (e *engine) configuration(o engineOptions) config.File {
-	f := config.File{
-		NodeName: e.name, Cluster: config.Cluster{Name: "fault", ID: clusterID}, BindAddr: e.host, CertsDir: e.in.certsDir(e.name),
-		Performance: config.Performance{RaftMultiplier: o.multiplier},
+func (e *engine) configuration(o engineOptions) engineconfig.File {
+	f := engineconfig.File{
+		NodeName: e.name, Cluster: engineconfig.Cluster{Name: "fault", ID: clusterID}, BindAddr: e.host, CertsDir: e.in.certsDir(e.name),
+		Performance: engineconfig.Performance{RaftMultiplier: o.multiplier},
 	}
 	for _, s := range e.in.servers() {
-		f.Servers = append(f.Servers, config.Server{Name: s.name, Address: net.JoinHostPort(s.host, "8300")})
+		f.Servers = append(f.Servers, engineconfig.Server{Name: s.name, Address: net.JoinHostPort(s.host, "8300")})
 	}
 	if e == e.in.client() {
 		f.Server, f.DataDir = new(false), e.data
 		f.Addresses.DNS, f.Ports.DNS = e.dnsHost(), dnsPort
 	} else {
 		for _, partition := range e.in.partitions {
-			f.Stores = append(f.Stores, config.Store{Path: e.storeDir(partition)})
+			f.Stores = append(f.Stores, engineconfig.Store{Path: e.storeDir(partition)})
 		}
 		f.WALFailover, f.ConvertLog, f.LeaveOnInterrupt = "path="+e.side, true, true
 		if len(f.Stores) > 1 {
@@ -75,7 +75,7 @@ func (e *engine) configuration(o engineOptions) config.File {
 		if e.in.scheduled != nil && !e.in.scheduled.Side {
 			f.WALFailover = "disabled"
 		}
-		f.RaftLogStore = config.RaftLogStore{WAL: config.WAL{SegmentSizeMB: 8}, Verification: config.Verification{Enabled: true, Interval: "10s"}}
+		f.RaftLogStore = engineconfig.RaftLogStore{WAL: engineconfig.WAL{SegmentSizeMB: 8}, Verification: engineconfig.Verification{Enabled: true, Interval: "10s"}}
 		if o.boltdb {
 			f.RaftLogStore.Backend = "boltdb"
 		}

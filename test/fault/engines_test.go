@@ -24,8 +24,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"

@@ -24,7 +24,7 @@ import (
 	"golang.org/x/crypto/ssh"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/metadata"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"

@@ -19,8 +19,8 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"golang.org/x/crypto/ssh"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/observer"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"

@@ -56,7 +56,7 @@ func TestProviderArchive(t *testing.T) {
 	}
 
 	licenses := string(read(t, archive, "THIRD_PARTY_LICENSES"))
-	headings := []string{"engine/console/assets/uplot/LICENSE ====", "==== golang.org/x/sys "} // the latter covers Go itself
+	headings := []string{"engine/internal/console/assets/uplot/LICENSE ====", "==== golang.org/x/sys "} // the latter covers Go itself
 	for _, binary := range []string{provider, "holdfast"} {
 		info, err := buildinfo.Read(bytes.NewReader(read(t, archive, binary)))
 		if err != nil {

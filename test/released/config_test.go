@@ -16,14 +16,14 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/logs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/logs"
 )
 
 // TestConfigurations checks that engine configuration files parse to the same values as in each release.
 func TestConfigurations(t *testing.T) {
 	sameValues(t, "config", func(path string) (any, error) {
-		f, _, err := config.Read([]string{path}, nil)
+		f, _, err := engineconfig.Read([]string{path}, nil)
 		if err != nil {
 			return nil, err
 		}

@@ -12,7 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
 )

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"

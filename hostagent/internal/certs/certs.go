@@ -25,9 +25,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/status"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 )
 
 const (

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 )
 
 // exportRefusal returns why the CA key must not be exported to a node, or an empty string. Only the sender's own spec

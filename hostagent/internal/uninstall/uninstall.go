@@ -21,21 +21,21 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/takeover"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/disk"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/agenttokens"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/observer"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -205,7 +205,7 @@ func (r Removal) configuration(etc nodedir.EngineFiles, known bool) error {
 	if errors.Is(err, os.ErrNotExist) || known {
 		return nil
 	}
-	var f config.File
+	var f engineconfig.File
 	if err == nil {
 		err = json.Unmarshal(b, &f)
 	}

@@ -8,7 +8,7 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // Erase blanks only a disk that belongs to this node. The test fails if any one of Proven, sameStore and the comparison

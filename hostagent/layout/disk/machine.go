@@ -4,9 +4,9 @@
 package disk
 
 import (
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // Machine is the observed state, as plain values.

@@ -16,8 +16,8 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // maxListingBytes is the maximum size of a file listing, in bytes. An acceptable file system has a much shorter listing.

@@ -14,9 +14,9 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // bench is a machine with a system disk, two blank disks, and a spec for both.

@@ -21,9 +21,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // A rig provides loop devices that belong to one test. Specs name them explicitly, so no other device is ever a

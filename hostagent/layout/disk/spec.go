@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/blockdev"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // Spec is the desired state of a node's disks.

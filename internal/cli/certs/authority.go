@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/authority"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 )
 
 const tlsAuthorityHelp = `With auto_encrypt.allow_tls and without the key of the CA, each server signs the certificates of

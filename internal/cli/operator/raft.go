@@ -14,11 +14,11 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 var removePeerCommand = command.Command{

@@ -16,12 +16,12 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 var operatorRecoverCommand = command.Command{

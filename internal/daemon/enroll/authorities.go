@@ -10,9 +10,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/authority"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 )
 
 // retiredGrace is how long a node keeps the certificate of a retired authority. By then the other client nodes trust its successor.

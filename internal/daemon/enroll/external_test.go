@@ -12,8 +12,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )

@@ -7,7 +7,7 @@ import (
 	"context"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 

@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/authority"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 )
 
 // An Issuer signs certificates on a server. It implements node.Issuer, and reads the CA key for each request.

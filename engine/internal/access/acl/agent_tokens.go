@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 	"unicode"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 )
 
 // TokenKind names one of a node's own tokens, as in acl.tokens and /v1/agent/token/.

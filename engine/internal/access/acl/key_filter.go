@@ -3,7 +3,7 @@
 
 package acl
 
-import "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/keylist"
+import "github.com/holdfastdb/terraform-provider-holdfast/engine/kv/keylist"
 
 // A KeyFilter selects the keys under a prefix that an identity may read. The zero value hides nothing.
 type KeyFilter struct {

@@ -13,7 +13,7 @@ import (
 	"net"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
 // A Listener is a port that speaks TLS.

@@ -15,7 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 )
 
 // ServersFile lists the discovered servers, next to the identity of a node's first store. It is replaced atomically:

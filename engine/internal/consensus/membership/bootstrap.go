@@ -26,8 +26,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // ErrLogLost means that the log of a bootstrapped partition is gone, and with it votes and acknowledged entries.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // TestRewrittenIdentityKeepsTheLevel covers a level that was raised since the start, and a log that is still being replayed.

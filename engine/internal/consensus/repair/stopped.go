@@ -18,9 +18,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/refill"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // attemptBackoff is the pause between the attempts of a stopped server, each of which makes the others read their logs.

@@ -12,9 +12,9 @@ import (
 	"regexp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/filelock"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 const raftDir = "raft"

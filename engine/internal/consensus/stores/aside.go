@@ -10,8 +10,8 @@ import (
 	"path/filepath"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/space"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // A DirRenamer is a Disks that renames directories itself.

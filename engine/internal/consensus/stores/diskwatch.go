@@ -10,7 +10,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/space"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
 )
 
 // sizeInterval is the maximum age of the free space in a store's status, as long as its disk responds.

@@ -6,7 +6,7 @@ package stores
 import (
 	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // JoinAs durably gives the store of an empty log a new server ID.

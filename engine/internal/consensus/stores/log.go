@@ -22,9 +22,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/raftlog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // A Log is the raft log of a store's partition, with failover to its side disk.

@@ -16,7 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/keylist"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/keylist"
 )
 
 // KeyReader is the part of a Backend that serves lists from the node's own copy of the keys.

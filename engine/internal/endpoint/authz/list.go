@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/keylist"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/keylist"
 )
 
 // aclPartition holds the tokens and their rules.

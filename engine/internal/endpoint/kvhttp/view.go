@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/keylist"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/keylist"
 )
 
 // FromView serves a read of /v1/kv/<key> at a client node. It returns views.ErrNoView for a request that only a server can

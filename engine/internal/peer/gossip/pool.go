@@ -23,7 +23,7 @@ import (
 	"github.com/hashicorp/serf/coordinate"
 	"github.com/hashicorp/serf/serf"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 )
 
 // Config configures a Pool.

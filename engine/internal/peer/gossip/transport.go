@@ -17,8 +17,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
 // Dial opens a gossip connection to a node. An empty name accepts any node at the address.

@@ -12,8 +12,8 @@ import (
 	"io/fs"
 	"path/filepath"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 // FileName is the file in a partition's directory that holds the Record:

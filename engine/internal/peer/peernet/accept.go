@@ -11,7 +11,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
 // accept performs the handshake and passes the connection to its handler.

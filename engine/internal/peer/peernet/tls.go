@@ -47,7 +47,7 @@ var ErrImpostor = errors.New("the caller was rejected")
 
 // The cost of TLS, with three nodes and their clients in one process on two cores (BenchmarkPutTLS in test/cluster): CPU
 // time per write rises from 98 to 104 µs with 64 clients, and from 469 to 477 µs with one. Both ends of a handshake take
-// 1.4 ms on a busy machine (BenchmarkHandshake in hostagent/pki). Peers reuse their connections.
+// 1.4 ms on a busy machine (BenchmarkHandshake in internal/shared/pki). Peers reuse their connections.
 
 // authenticated is a connection that knows its peer's node after the first read.
 type authenticated interface {

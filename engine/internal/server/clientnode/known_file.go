@@ -11,7 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 )
 
 // knownFile, in the node's directory, has the cluster that the node last belonged to:

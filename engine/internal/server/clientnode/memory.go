@@ -13,7 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 )
 
 // recallCluster reads knownFile, and makes the servers of any other cluster refuse the node. It fails if a file

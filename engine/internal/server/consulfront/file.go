@@ -8,9 +8,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/redirect"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 )
 
 // fileName, in the node's directory, has its part of a move. Imported is optional:

@@ -6,7 +6,7 @@ package dnsserver
 import (
 	"github.com/miekg/dns"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
 // An outcome is the label of the metric dns.queries. The set is fixed, so clients cannot create series.

@@ -36,9 +36,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/balancer"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/conntable"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/capacity"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
 // ErrFailed wraps the background failure that stopped a node.

@@ -19,7 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/conntable"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/fastpath"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/httpmetrics"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
 // ServeAPI opens the listeners of the HTTP API and serves it. It completes cfg with what all nodes have in common.

@@ -17,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/wan"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/telemetry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
 // Shared is the part of a node's configuration that node.Config and Options both embed, so that it is passed as one value.

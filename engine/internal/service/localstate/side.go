@@ -14,9 +14,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 )
 
 // The side file is a JSON array of the files that the data disk lacks. It exists only until that disk has caught up. At a

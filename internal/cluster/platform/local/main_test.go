@@ -20,8 +20,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
 	scratchdir "github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 )
 

@@ -17,7 +17,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 

@@ -20,7 +20,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	engine "github.com/holdfastdb/terraform-provider-holdfast/hostagent/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 )
 
 // otherNames are the engine's keys whose attribute has another name.
@@ -91,7 +91,7 @@ var notDeclared = map[string]string{
 // TestEveryEngineOptionIsDeclared fails for a key of the engine's configuration that has neither an attribute nor a reason.
 func TestEveryEngineOptionIsDeclared(t *testing.T) {
 	attributes := attributePaths("", Schema(t.Context()).Attributes)
-	keys := keyPaths("", reflect.TypeFor[engine.File]())
+	keys := keyPaths("", reflect.TypeFor[engineconfig.File]())
 	for _, key := range keys {
 		name, renamed := otherNames[key]
 		if !renamed {
@@ -179,12 +179,12 @@ func TestOptionsReachTheEngine(t *testing.T) {
 		t.Fatalf("known: %t, %v: %s", known, ds, diff)
 	}
 
-	text, err := json.Marshal(engine.FromSpec(&agentapi.Spec{Options: got}, nil, ""))
+	text, err := json.Marshal(engineconfig.FromSpec(&agentapi.Spec{Options: got}, nil, ""))
 	if err != nil {
 		t.Fatal(err)
 	}
-	var file engine.File
-	if unknown, err := engine.Decode(&file, text); err != nil || len(unknown) > 0 {
+	var file engineconfig.File
+	if unknown, err := engineconfig.Decode(&file, text); err != nil || len(unknown) > 0 {
 		t.Fatal(unknown, err)
 	}
 	values := file.Values()

@@ -13,8 +13,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/optiondoc"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/validate"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/optiondoc"
 )
 
 // optionAttributes are the attributes of options.Options. They have no defaults, so that an omitted one stays null.
