@@ -23,6 +23,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
@@ -47,7 +48,7 @@ func example(guide, file string) generatedPart {
 func TestGenerated(t *testing.T) {
 	for _, part := range []generatedPart{
 		{"cli.md", "commands", commands},
-		{"settings.md", "settings", settings},
+		{"settings.md", "settings", settingsTable},
 		{"metrics.md", "metrics", metrics},
 		optionsOn("configuration.md", "options", ofEngine),
 		optionsOn("node-spec.md", "agent options", ofAgent),
@@ -95,18 +96,18 @@ func read(t *testing.T, name string) string {
 	return string(b)
 }
 
-func settings(*testing.T) string {
+func settingsTable(*testing.T) string {
 	var b strings.Builder
 	b.WriteString("| setting | default | values | meaning |\n|---|---|---|---|\n")
 	for _, s := range kv.KnownSettings() {
 		values := duration(s.Min) + " to " + duration(s.Max)
-		if s.Kind == kv.KindChoice {
+		if s.Kind == settings.KindChoice {
 			values = "`" + strings.Join(s.Choices, "`, `") + "`"
 		}
-		if s.Kind == kv.KindCount {
+		if s.Kind == settings.KindCount {
 			values = fmt.Sprintf("%d to %d", s.MinCount, s.MaxCount)
 		}
-		if s.Kind == kv.KindAutoDuration {
+		if s.Kind == settings.KindAutoDuration {
 			values = "`auto`, or " + values
 		}
 		def := s.Default(false)

@@ -356,8 +356,8 @@ func EffectOf(entry []byte) Effect {
 		e.ChangesACLs = e.ChangesACLs || f.op == OpObjects || f.op == OpSwitch
 		for name, value := range f.settings {
 			e.ChangesSettings = true
-			e.ChangesACLs = e.ChangesACLs || strings.HasPrefix(name, SettingsOfACL) && !settings.IsAuthority(name)
-			e.EnablesACLs = e.EnablesACLs || name == SettingACL && value != nil && *value == "true"
+			e.ChangesACLs = e.ChangesACLs || strings.HasPrefix(name, settings.ACLPrefix) && !settings.IsAuthority(name)
+			e.EnablesACLs = e.EnablesACLs || name == settings.ACL && value != nil && *value == "true"
 		}
 	}
 	return e

@@ -7,6 +7,8 @@ import (
 	"bytes"
 	"slices"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // From level 11, the row of a check records when its status last changed. The state machine has no clock, so the time comes
@@ -42,7 +44,7 @@ func cutTime(value []byte) (start, end []byte) {
 
 // sameRow reports whether writing a value would leave a stored one unchanged.
 func (v *state) sameRow(t tableID, stored, written []byte) bool {
-	if t == tableChecks && v.level >= Level11 {
+	if t == tableChecks && v.level >= formatlevel.V11 {
 		stored, _ = cutTime(stored)
 		written, _ = cutTime(written)
 	}
@@ -52,7 +54,7 @@ func (v *state) sameRow(t tableID, stored, written []byte) bool {
 // withTime returns the operation that writes a check with the time of its last status change. previous is the stored value
 // if that has the same status, and otherwise nil.
 func (t *txn) withTime(o *txnOp, previous []byte) *txnOp {
-	if t.level < Level11 {
+	if t.level < formatlevel.V11 {
 		return o
 	}
 	end := []byte("}")

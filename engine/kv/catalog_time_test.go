@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 func TestStatusChangedAt(t *testing.T) {
@@ -24,15 +25,15 @@ func TestStatusChangedAt(t *testing.T) {
 		at, want       int64 // Unix time; 0 is unknown
 		changes        bool
 	}{
-		{Level10, "passing", "a", 100, 0, true},
-		{Level11, "passing", "a", 200, 0, false},
-		{Level11, "passing", "b", 300, 0, true},
-		{Level11, "critical", "b", 400, 400, true},
-		{Level11, "critical", "b", 500, 400, false},
-		{Level11, "critical", `,"StatusChangedAt":"`, 600, 400, true},
-		{Level11, "warning", "c", 700, 700, true},
-		{Level11, "passing", "c", 0, 0, true},
-		{Level11, "warning", "c", maxSeconds + 1, 0, true},
+		{formatlevel.V10, "passing", "a", 100, 0, true},
+		{formatlevel.V11, "passing", "a", 200, 0, false},
+		{formatlevel.V11, "passing", "b", 300, 0, true},
+		{formatlevel.V11, "critical", "b", 400, 400, true},
+		{formatlevel.V11, "critical", "b", 500, 400, false},
+		{formatlevel.V11, "critical", `,"StatusChangedAt":"`, 600, 400, true},
+		{formatlevel.V11, "warning", "c", 700, 700, true},
+		{formatlevel.V11, "passing", "c", 0, 0, true},
+		{formatlevel.V11, "warning", "c", maxSeconds + 1, 0, true},
 	} {
 		apply(Command{Op: OpLevel, Index: step.level})
 		forged := time.Unix(1, 0)

@@ -6,6 +6,9 @@ package kv
 import (
 	"errors"
 	"fmt"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // Limits on what a client may store. Validate checks them, but the state machine does not, so that a lower limit in a
@@ -112,7 +115,7 @@ type Command struct {
 // the settings, and the logs of two partitions have no common order, so the command itself must carry their effect.
 func (c Command) With(s Settings, level uint64) Command {
 	writesKeys := c.Op == OpPut || c.Op == OpCAS || c.Op == OpLock || c.Op.hasTxn()
-	c.KeepUnchanged = writesKeys && !c.AlwaysWrite && level >= watchLevel && s.Enabled(SettingKeepUnchangedIndex)
+	c.KeepUnchanged = writesKeys && !c.AlwaysWrite && level >= watchLevel && s.Enabled(settings.KeepUnchangedIndex)
 	if c.Op == OpSettings {
 		c.Settings = s.explicitResets(c.Settings)
 	}
@@ -138,7 +141,7 @@ func (c *Command) Validate() error {
 
 // ValidateAt is like Validate, but accepts the larger values that a partition at the level can store.
 func (c *Command) ValidateAt(level uint64) error {
-	if level < Level11 || len(c.Value) <= MaxValueBytes || len(c.Key) > MaxKeyBytes {
+	if level < formatlevel.V11 || len(c.Value) <= MaxValueBytes || len(c.Key) > MaxKeyBytes {
 		return c.Validate()
 	}
 	switch {

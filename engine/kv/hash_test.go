@@ -15,6 +15,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 func checksumsOf(t testing.TB, m *StateMachine) map[string]uint64 {
@@ -38,7 +40,7 @@ func TestChecksumsNameTheTable(t *testing.T) {
 	changes := map[string]func(*StateMachine, *txn){
 		"keys":            func(_ *StateMachine, t *txn) { t.tree.Put(btree.Item{Key: []byte("k")}) },
 		"metadata":        func(_ *StateMachine, t *txn) { t.index++ },
-		"settings":        func(_ *StateMachine, t *txn) { t.settings.Set = map[string]string{SettingACL: "true"} },
+		"settings":        func(_ *StateMachine, t *txn) { t.settings.Set = map[string]string{settings.ACL: "true"} },
 		"tombstones":      func(_ *StateMachine, t *txn) { t.stone.insert(&tombstoneQueue{}, tombstone{"other", 2}, false) },
 		"pending_restore": func(_ *StateMachine, t *txn) { t.load = &load{name: "x"} },
 		"request_results": func(m *StateMachine, _ *txn) { m.dedup.origins[1].at(1).state = slotNotOK },
@@ -65,7 +67,7 @@ func TestChecksumsNameTheTable(t *testing.T) {
 
 // Released versions keep different tombstones and floors, and versions may word errors differently.
 func TestChecksumsIgnoreVersionDifferences(t *testing.T) {
-	for level := uint64(FirstLevel); level < strictLevel; level++ {
+	for level := uint64(formatlevel.V1); level < strictLevel; level++ {
 		a, b := hashedMachine(t, level), hashedMachine(t, level)
 		tx := begin(b.state.Load())
 		tx.stone = newTombstones(2)

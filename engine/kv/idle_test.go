@@ -7,13 +7,15 @@ import (
 	"maps"
 	"testing"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 func TestIdleTimers(t *testing.T) {
 	session := func(id string, ttl time.Duration) Command { return NewSession(&Session{ID: id, TTLValue: ttl}) }
 	type timers = map[string]time.Duration
 	m := New()
-	apply(t, m, Command{Op: OpLevel, Index: Level8}, session("a", time.Minute), session("b", time.Minute), session("no ttl", 0))
+	apply(t, m, Command{Op: OpLevel, Index: formatlevel.V8}, session("a", time.Minute), session("b", time.Minute), session("no ttl", 0))
 	for i, step := range []struct {
 		cmds []Command
 		want timers

@@ -11,8 +11,6 @@ import (
 
 // The format levels, which package formatlevel defines and describes. A new level needs no constant here.
 const (
-	FirstLevel = formatlevel.V1
-
 	loadLevel    = formatlevel.V2
 	sessionLevel = formatlevel.V3
 	catalogLevel = formatlevel.V4
@@ -30,34 +28,23 @@ const (
 
 	// revertLevel is the level from which restores of keys are planned outside the state machine.
 	revertLevel = formatlevel.V16
-
-	// Level7 is format level 7.
-	Level7 = formatlevel.V7
-	// Level8 is format level 8.
-	Level8 = formatlevel.V8
-	// Level9 is format level 9.
-	Level9 = formatlevel.V9
-	// Level10 is format level 10.
-	Level10 = formatlevel.V10
-	// Level11 is format level 11.
-	Level11 = formatlevel.V11
 )
 
 // LatestLevel returns the newest level that this binary supports.
 func LatestLevel() uint64 { return formatlevel.Latest }
 
-// Level returns the lowest level at which the operation may be written. It is FirstLevel for 0, and the latest level for
+// Level returns the lowest level at which the operation may be written. It is formatlevel.V1 for 0, and the latest level for
 // any other unknown operation.
 func (o Op) Level() uint64 {
 	if o > maxOp {
 		return LatestLevel()
 	}
-	return max(FirstLevel, opDefs[o].level)
+	return max(formatlevel.V1, opDefs[o].level)
 }
 
 func (c *Command) validateLevel() error {
-	if c.Index < FirstLevel || c.Index > LatestLevel() {
-		return fmt.Errorf("%w: unknown level %d, this binary supports %d to %d", ErrInvalid, c.Index, FirstLevel, LatestLevel())
+	if c.Index < formatlevel.V1 || c.Index > LatestLevel() {
+		return fmt.Errorf("%w: unknown level %d, this binary supports %d to %d", ErrInvalid, c.Index, formatlevel.V1, LatestLevel())
 	}
 	return c.validateValue()
 }
@@ -70,7 +57,7 @@ func (t *txn) raise(f *frame, _ *Result) {
 		// makes them equal without lowering an index.
 		t.stone = newTombstones(t.changed)
 	}
-	if t.level < catalogLevel && level >= Level9 {
+	if t.level < catalogLevel && level >= formatlevel.V9 {
 		// The partition has never had a catalog or ACLs, so a strict default cannot lock out any client.
 		t.settings.Founded = level
 		if t.changed > 0 { // it has had keys, whose clients the defaults of watchLevel would affect
@@ -87,7 +74,7 @@ func (t *txn) raise(f *frame, _ *Result) {
 func (m *StateMachine) Level() uint64 { return m.state.Load().Level() }
 
 // Level returns the level of the state.
-func (v *state) Level() uint64 { return max(FirstLevel, v.level) }
+func (v *state) Level() uint64 { return max(formatlevel.V1, v.level) }
 
 // Level returns the level of the state from which the catalog was read.
 func (c Catalog) Level() uint64 { return c.v.Level() }

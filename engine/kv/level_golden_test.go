@@ -14,7 +14,7 @@ import (
 // Level 10 adds families of settings, and level 11 the time of a check. The golden file for level 10 was written by the last
 // version whose latest level was 10, from the same commands. TestChecksumsAreFrozen restores both files.
 func TestGoldenFamiliesAndCheckTimes(t *testing.T) {
-	for _, level := range []uint64{Level10, Level11} {
+	for _, level := range []uint64{formatlevel.V10, formatlevel.V11} {
 		m := New()
 		check := registration(t, &api.CatalogRegistration{Node: "n", Check: &api.HealthCheck{CheckID: "c", Status: api.HealthPassing}})
 		check.Flags = 1_800_000_000 // the time, as Command.At sets it

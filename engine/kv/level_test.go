@@ -8,6 +8,8 @@ import (
 	"errors"
 	"os"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 func TestLevel(t *testing.T) {
@@ -38,7 +40,7 @@ func TestLevel(t *testing.T) {
 // TestOpLevel checks that every newer operation requires a level, so that no server receives one that it does not know.
 func TestOpLevel(t *testing.T) {
 	for op := OpPut; op <= maxOp; op++ {
-		if got, old := op.Level(), op <= OpBarrier; (got == FirstLevel) != old || got > LatestLevel() {
+		if got, old := op.Level(), op <= OpBarrier; (got == formatlevel.V1) != old || got > LatestLevel() {
 			t.Errorf("%v needs level %d", op, got)
 		}
 	}
@@ -64,9 +66,9 @@ func TestLevel6OpensAndRises(t *testing.T) {
 		if got := m.Catalog().Level(); got != 6 {
 			t.Errorf("level %d before the raise", got)
 		}
-		apply(t, m, Command{Op: OpLevel, Index: Level7})
+		apply(t, m, Command{Op: OpLevel, Index: formatlevel.V7})
 		c := throughSnapshot(t, m).Catalog()
-		if _, ok := c.Object(ACL, "token/t"); !ok || c.Level() != Level7 {
+		if _, ok := c.Object(ACL, "token/t"); !ok || c.Level() != formatlevel.V7 {
 			t.Errorf("after the raise: level %d, token found: %t", c.Level(), ok)
 		}
 	}
@@ -82,12 +84,12 @@ func TestLargeValuesNeedLevel11(t *testing.T) {
 		}
 	}
 	for _, c := range commands(LargestValueBytes) {
-		if before, after := c.ValidateAt(Level10), c.ValidateAt(Level11); !errors.Is(before, ErrInvalid) || after != nil {
+		if before, after := c.ValidateAt(formatlevel.V10), c.ValidateAt(formatlevel.V11); !errors.Is(before, ErrInvalid) || after != nil {
 			t.Errorf("%v: %v at level 10, and %v at level 11", c.Op, before, after)
 		}
 	}
 	for _, c := range commands(LargestValueBytes + 1) {
-		if err := c.ValidateAt(Level11); !errors.Is(err, ErrInvalid) {
+		if err := c.ValidateAt(formatlevel.V11); !errors.Is(err, ErrInvalid) {
 			t.Errorf("%v with a larger value: %v", c.Op, err)
 		}
 	}

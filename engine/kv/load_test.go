@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // loadOf returns the commands that replace a state machine's keys with those of from.
@@ -99,7 +100,7 @@ func TestLoad(t *testing.T) {
 	backup := machineOf(t, "a", "1", "d/b", "2", "d/c", "3")
 	m := machineOf(t, "a", "old", "d/x", "old", "z", "old")
 	threshold := "77ms"
-	apply(t, m, Command{Op: OpSettings, Settings: map[string]*string{SettingUnhealthyOpThreshold: &threshold}})
+	apply(t, m, Command{Op: OpSettings, Settings: map[string]*string{settings.UnhealthyOpThreshold: &threshold}})
 	retried := Command{ID: ID{Origin: 9, Seq: 1, Floor: 1}, Op: OpPut, Key: "d/x", Value: []byte("once")}
 	first := apply(t, m, retried)[0]
 	old, list := contents(m), m.Scan(Query{Kind: QueryKeys})
@@ -129,7 +130,7 @@ func TestLoad(t *testing.T) {
 			t.Errorf("the index of %q is %d, of the switch %d", prefix, got, res.Index)
 		}
 	}
-	if got := m.Settings().Set[SettingUnhealthyOpThreshold]; got != threshold {
+	if got := m.Settings().Set[settings.UnhealthyOpThreshold]; got != threshold {
 		t.Errorf("the setting is %q", got)
 	}
 	if again := apply(t, m, retried)[0]; again != first || contents(m) != "a=1 d/b=2 d/c=3 " {

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/undo"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // A state is all data after a log entry. It is immutable, so readers may retain it while later entries are applied.
@@ -22,7 +23,7 @@ type state struct {
 	changed  uint64
 	keys     int64
 	settings Settings
-	level    uint64 // 0 means FirstLevel
+	level    uint64 // 0 means formatlevel.V1
 	// permissions is a lower bound for the index of every list.
 	permissions permissionIndexes
 	// load holds the staged keys of a restore in progress, or is nil.
@@ -179,7 +180,7 @@ func (m *StateMachine) applyOnce(t *txn, f *frame, res *Result) {
 		o.remember(f.id.Seq, *res)
 	}
 	m.dedup.expire(t.index)
-	if t.level >= Level10 {
+	if t.level >= formatlevel.V10 {
 		m.dedup.evict(f.id.Origin)
 	}
 }

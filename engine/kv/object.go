@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // Objects are definitions that users create: tokens, policies and roles (tableACL), and prepared queries
@@ -180,7 +181,7 @@ func (t *txn) unlinkObject(table tableID, name []byte, o *catalogRow) {
 }
 
 // hasOwners reports whether the objects of a table belong to other objects instead of sessions.
-func (v *state) hasOwners(table tableID) bool { return table == tableACL && v.level >= Level7 }
+func (v *state) hasOwners(table tableID) bool { return table == tableACL && v.level >= formatlevel.V7 }
 
 // deleteObjectsOf deletes the objects that belong to a session or an owner.
 func (t *txn) deleteObjectsOf(session []byte) {

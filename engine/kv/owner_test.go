@@ -7,6 +7,9 @@ import (
 	"errors"
 	"fmt"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 func TestOwnedObjects(t *testing.T) {
@@ -22,7 +25,7 @@ func TestOwnedObjects(t *testing.T) {
 	if !refused(m, set(ACL, "token/early", "method/a")) {
 		t.Error("an owner is accepted below level 7")
 	}
-	apply(t, m, Command{Op: OpLevel, Index: Level7}, set(ACL, "token/other", "method/ab"))
+	apply(t, m, Command{Op: OpLevel, Index: formatlevel.V7}, set(ACL, "token/other", "method/ab"))
 	if !refused(m, set(ACL, "token/orphan", "method/gone")) || !refused(m, set(Queries, "q", "method/a")) {
 		t.Error("a missing owner, or an owner of a query, is accepted")
 	}
@@ -45,11 +48,11 @@ func TestOwnedObjects(t *testing.T) {
 
 func TestSettingsIfUnchanged(t *testing.T) {
 	m := New()
-	apply(t, m, Command{Op: OpLevel, Index: Level7})
+	apply(t, m, Command{Op: OpLevel, Index: formatlevel.V7})
 	index := m.Settings().Index
 	for _, value := range []string{"false", "true"} { // the second write is refused, because the first one changed the index
-		apply(t, m, Command{Op: OpSettings, Flags: IfUnchanged, Index: index, Settings: map[string]*string{SettingCleanupDeadServers: &value}})
-		if got := m.Settings().Set[SettingCleanupDeadServers]; got != "false" {
+		apply(t, m, Command{Op: OpSettings, Flags: IfUnchanged, Index: index, Settings: map[string]*string{settings.CleanupDeadServers: &value}})
+		if got := m.Settings().Set[settings.CleanupDeadServers]; got != "false" {
 			t.Errorf("%q after writing %q", got, value)
 		}
 	}

@@ -6,6 +6,8 @@ package kv
 import (
 	"bytes"
 	"slices"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // A list omits what its reader may not see, so a change of permissions can change any list. From watchLevel on, it therefore
@@ -25,7 +27,7 @@ const (
 )
 
 // permissionSettings decide what a token sees.
-var permissionSettings = []string{SettingACL, SettingACLDefault, SettingExactRules, SettingKeyListPolicy, SettingSecretStorage}
+var permissionSettings = []string{settings.ACL, settings.ACLDefault, settings.ExactRules, settings.KeyListPolicy, settings.SecretStorage}
 
 func changesPermissions(old, next Settings) bool {
 	return slices.ContainsFunc(permissionSettings, func(name string) bool { return old.Set[name] != next.Set[name] })

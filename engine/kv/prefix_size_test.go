@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
@@ -51,8 +52,8 @@ func TestTopLevelPrefixes(t *testing.T) {
 }
 
 func TestPrefixQuotaSetting(t *testing.T) {
-	const name = SettingsOfPrefixQuota + "team/"
-	if _, err := (Settings{}).change(map[string]*string{name: new("1MiB")}, 1, Level9); !errors.Is(err, ErrUnknownSetting) || strings.Contains(err.Error(), "<prefix>") {
+	const name = settings.PrefixQuota + "team/"
+	if _, err := (Settings{}).change(map[string]*string{name: new("1MiB")}, 1, formatlevel.V9); !errors.Is(err, ErrUnknownSetting) || strings.Contains(err.Error(), "<prefix>") {
 		t.Errorf("level 9 must respond like a server without these settings: %v", err)
 	}
 	for _, tc := range []struct {
@@ -63,7 +64,7 @@ func TestPrefixQuotaSetting(t *testing.T) {
 		{"team/", "0", false}, {"team/", "-1", false}, {"team/", "much", false},
 		{"", "1MiB", false}, {"/team", "1MiB", false}, {"a\nb", "1MiB", false}, {"\xff", "1MiB", false}, {strings.Repeat("x", 129), "1MiB", false},
 	} {
-		if _, err := (Settings{}).change(map[string]*string{SettingsOfPrefixQuota + tc.prefix: &tc.value}, 1, Level10); (err == nil) != tc.valid {
+		if _, err := (Settings{}).change(map[string]*string{settings.PrefixQuota + tc.prefix: &tc.value}, 1, formatlevel.V10); (err == nil) != tc.valid {
 			t.Errorf("%+v: %v", tc, err)
 		}
 	}
@@ -72,14 +73,14 @@ func TestPrefixQuotaSetting(t *testing.T) {
 	for i := range family.Max {
 		most[fmt.Sprint(name, i)] = new("1MiB")
 	}
-	s, err := Settings{}.change(most, 1, Level10)
+	s, err := Settings{}.change(most, 1, formatlevel.V10)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.change(map[string]*string{name: new("1MiB")}, 2, Level10); err == nil {
+	if _, err := s.change(map[string]*string{name: new("1MiB")}, 2, formatlevel.V10); err == nil {
 		t.Error("one quota too many was accepted")
 	}
-	if _, err := s.change(map[string]*string{name: new("1MiB"), name + "0": nil}, 2, Level10); err != nil {
+	if _, err := s.change(map[string]*string{name: new("1MiB"), name + "0": nil}, 2, formatlevel.V10); err != nil {
 		t.Errorf("replacing a quota: %v", err)
 	}
 }

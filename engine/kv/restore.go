@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/undo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // Restore replaces the whole state with a snapshot, and clears the error of a stopped state machine. If the snapshot
@@ -121,7 +122,7 @@ func (rs *restorer) record(kind recordKind, r wire.Reader) error {
 		if rs.state.level > LatestLevel() {
 			return fmt.Errorf("%w: the cluster uses format level %d, but this binary supports %d", ErrVersion, rs.state.level, LatestLevel())
 		}
-		if rs.state.level >= Level9 {
+		if rs.state.level >= formatlevel.V9 {
 			rs.state.settings.Founded = r.Uvarint()
 		}
 		if rs.state.level >= watchLevel {

@@ -3,6 +3,8 @@
 
 package kv
 
+import "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+
 // This file declares the tables of the state machine and the operations that change them. A new table needs its
 // entries here, a file with the code that writes and reads its rows, and a new level in level.go.
 
@@ -111,13 +113,13 @@ const (
 // opDefs declares every operation. Replicas of different versions must agree on the level and the effect of each, so
 // neither changes after a release.
 var opDefs = [...]opDef{
-	OpPut:        {name: "put", level: FirstLevel, apply: (*txn).applyPut, needsKey: true, grows: putGrows},
-	OpDelete:     {name: "delete", level: FirstLevel, apply: (*txn).applyDelete, needsKey: true, addsData: never},
-	OpDeleteTree: {name: "delete-tree", level: FirstLevel, apply: (*txn).applyDeleteTree, addsData: never},
-	OpCAS:        {name: "cas", level: FirstLevel, apply: (*txn).applyCAS, needsKey: true, grows: putGrows},
-	OpDeleteCAS:  {name: "delete-cas", level: FirstLevel, apply: (*txn).applyDeleteCAS, needsKey: true, addsData: never},
-	OpSettings:   {name: "settings", level: FirstLevel, apply: (*txn).applySettings, validate: (*Command).validateSettings, addsData: never},
-	OpBarrier:    {name: "barrier", level: FirstLevel, apply: func(*txn, *frame, *Result) {}, addsData: never},
+	OpPut:        {name: "put", level: formatlevel.V1, apply: (*txn).applyPut, needsKey: true, grows: putGrows},
+	OpDelete:     {name: "delete", level: formatlevel.V1, apply: (*txn).applyDelete, needsKey: true, addsData: never},
+	OpDeleteTree: {name: "delete-tree", level: formatlevel.V1, apply: (*txn).applyDeleteTree, addsData: never},
+	OpCAS:        {name: "cas", level: formatlevel.V1, apply: (*txn).applyCAS, needsKey: true, grows: putGrows},
+	OpDeleteCAS:  {name: "delete-cas", level: formatlevel.V1, apply: (*txn).applyDeleteCAS, needsKey: true, addsData: never},
+	OpSettings:   {name: "settings", level: formatlevel.V1, apply: (*txn).applySettings, validate: (*Command).validateSettings, addsData: never},
+	OpBarrier:    {name: "barrier", level: formatlevel.V1, apply: func(*txn, *frame, *Result) {}, addsData: never},
 
 	OpLevel:  {name: "level", level: loadLevel, index: indexUnmanaged, apply: (*txn).raise, validate: (*Command).validateLevel, addsData: never},
 	OpLoad:   {name: "load", level: loadLevel, apply: (*txn).addToLoad, validate: (*Command).validateLoad},
@@ -133,8 +135,8 @@ var opDefs = [...]opDef{
 	OpObjects: {name: "objects", level: objectLevel, index: indexIfKeys, apply: (*txn).transact, validate: (*Command).validateTxn, addsData: txnAddsData, grows: txnGrows},
 
 	OpExpireDelay: {name: "expire-delay", level: strictLevel, index: indexUnmanaged, apply: (*txn).expireDelay, needsKey: true, addsData: never},
-	OpAdvance:     {name: "advance", level: Level7, index: indexUnmanaged, apply: (*txn).advance, validate: (*Command).validateAdvance, addsData: never},
-	OpIdle:        {name: "idle", level: Level8, index: indexUnmanaged, apply: (*txn).idle, validate: (*Command).validateIdle, addsData: never},
+	OpAdvance:     {name: "advance", level: formatlevel.V7, index: indexUnmanaged, apply: (*txn).advance, validate: (*Command).validateAdvance, addsData: never},
+	OpIdle:        {name: "idle", level: formatlevel.V8, index: indexUnmanaged, apply: (*txn).idle, validate: (*Command).validateIdle, addsData: never},
 
 	OpHistory:     {name: "history", level: historyLevel, index: indexUnmanaged, apply: (*txn).setHistory, checkValue: checkHistoryPolicy, addsData: never},
 	OpPurge:       {name: "purge", level: historyLevel, apply: (*txn).purge, addsData: never},

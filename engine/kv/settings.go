@@ -11,6 +11,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
@@ -65,14 +66,14 @@ func (c *Command) validateSettings() error {
 	if len(c.Settings) == 0 {
 		return fmt.Errorf("%w: the settings change is empty", ErrInvalid)
 	}
-	if value := c.Settings[SettingExactRules]; value != nil && *value != "true" { // the state machine still accepts "false"
-		return fmt.Errorf(`%w: setting %q can only be "true": ACL rules are always evaluated as in Consul`, ErrInvalid, SettingExactRules)
+	if value := c.Settings[settings.ExactRules]; value != nil && *value != "true" { // the state machine still accepts "false"
+		return fmt.Errorf(`%w: setting %q can only be "true": ACL rules are always evaluated as in Consul`, ErrInvalid, settings.ExactRules)
 	}
 	return c.validateValue()
 }
 
 func (t *txn) applySettings(f *frame, res *Result) {
-	if t.level >= Level7 && f.flags&IfUnchanged != 0 && f.index != t.settings.Index {
+	if t.level >= formatlevel.V7 && f.flags&IfUnchanged != 0 && f.index != t.settings.Index {
 		res.OK = false
 		return
 	}
@@ -146,24 +147,24 @@ func parseSetting(name, value string, level uint64) (time.Duration, error) {
 	if !ok {
 		return 0, unknownSetting(name, LatestLevel())
 	}
-	if s.Kind == KindChoice {
+	if s.Kind == settings.KindChoice {
 		if choices := s.ChoicesAt(level); !slices.Contains(choices, value) {
 			return 0, fmt.Errorf(`setting %q: %q is neither "%s"`, name, value, strings.Join(choices, `" nor "`))
 		}
 		return 0, nil
 	}
-	if s.Kind == KindCount {
+	if s.Kind == settings.KindCount {
 		if !s.ValidCount(value) {
 			return 0, fmt.Errorf("setting %q: %q is not an integer from %d to %d", name, value, s.MinCount, s.MaxCount)
 		}
 		return 0, nil
 	}
-	if s.Kind == KindAutoDuration && value == settings.Auto {
+	if s.Kind == settings.KindAutoDuration && value == settings.Auto {
 		return Auto, nil
 	}
 	d, err := time.ParseDuration(value)
 	switch {
-	case err != nil && s.Kind == KindAutoDuration:
+	case err != nil && s.Kind == settings.KindAutoDuration:
 		return 0, fmt.Errorf("setting %q: %q is not a duration: use a number and a unit, such as \"5ms\", or %q", name, value, settings.Auto)
 	case err != nil:
 		return 0, fmt.Errorf("setting %q: %q is not a duration: use a number and a unit, such as %q", name, value, s.Default(false))
@@ -183,7 +184,7 @@ func DefaultSettings(failover bool) map[string]string {
 }
 
 // KnownSettings returns all settings, sorted by name.
-func KnownSettings() []Setting { return slices.Clone(settings.All) }
+func KnownSettings() []settings.Setting { return slices.Clone(settings.All) }
 
 // unknownSetting returns an error that lists only the settings of the given level. The text becomes replicated state,
 // so it must be the same on servers that do not know later levels.
@@ -191,63 +192,5 @@ func unknownSetting(name string, level uint64) error {
 	return fmt.Errorf("%w %q: the settings are %s", ErrUnknownSetting, name, strings.Join(settings.Names(level), ", "))
 }
 
-// Setting describes a cluster setting, and SettingKind is the form of its value.
-type (
-	Setting     = settings.Setting
-	SettingKind = settings.Kind
-)
-
-// The kinds of settings.
-const (
-	KindDuration     = settings.KindDuration
-	KindAutoDuration = settings.KindAutoDuration
-	KindChoice       = settings.KindChoice
-	KindCount        = settings.KindCount
-)
-
 // Auto is what ParseSetting returns for the value "auto".
 const Auto time.Duration = -1
-
-// Names of cluster settings. KnownSettings describes them.
-const (
-	SettingUnhealthyOpThreshold = settings.UnhealthyOpThreshold
-	SettingHedge                = settings.Hedge
-	SettingMaxSyncDuration      = settings.MaxSyncDuration
-	SettingMaxSyncExit          = settings.MaxSyncExit
-	SettingAutoRepair           = settings.AutoRepair
-	SettingScrubInterval        = settings.ScrubInterval
-	SettingACL                  = settings.ACL
-	SettingACLDefault           = settings.ACLDefault
-	SettingExactRules           = settings.ExactRules
-	SettingEnforceAgentTokens   = settings.EnforceAgentTokens
-	SettingRestrictBootstrap    = settings.RestrictBootstrap
-	SettingKeyListPolicy        = settings.KeyListPolicy
-	SettingSecretStorage        = settings.SecretStorage
-	SettingRefuseLinkLocal      = settings.RefuseLinkLocal
-	SettingStrictRegistration   = settings.StrictRegistration
-	SettingKeepUnchangedIndex   = settings.KeepUnchangedIndex
-	SettingHashInterval         = settings.HashInterval
-	SettingCleanupDeadServers   = settings.CleanupDeadServers
-	SettingLastContactThreshold = settings.LastContactThreshold
-	SettingMaxTrailingLogs      = settings.MaxTrailingLogs
-	SettingStabilizationTime    = settings.StabilizationTime
-)
-
-// Values of SettingMaxSyncExit.
-const (
-	ExitIfBlocked = settings.ExitIfBlocked
-	ExitIfQuorum  = settings.ExitIfQuorum
-	ExitAlways    = settings.ExitAlways
-)
-
-// Values of SettingSecretStorage.
-const (
-	SecretsHashed   = settings.SecretsHashed
-	SecretsReadable = settings.SecretsReadable
-)
-
-// SettingsOfPrefixQuota followed by a key prefix is the name of the setting for that prefix's quota. Its value is a size.
-const SettingsOfPrefixQuota = settings.PrefixQuota
-
-// SettingsOfACL is the name prefix of the ACL settings. Changing them requires the permission to manage ACLs.
-const SettingsOfACL = settings.ACLPrefix

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // A snapshot is a header followed by records:
@@ -112,7 +113,7 @@ func (s *Snapshot) WriteTo(w io.Writer) (int64, error) {
 
 // version returns the oldest format version that can represent the state.
 func (s *Snapshot) version() byte {
-	if s.state.Level() > FirstLevel || s.state.load != nil {
+	if s.state.Level() > formatlevel.V1 || s.state.load != nil {
 		return snapshotVersion
 	}
 	return 1
@@ -127,7 +128,7 @@ func (s *Snapshot) writeRecords(sw *snapshotWriter) {
 	sw.record(recordState, b)
 	if s.version() > 1 {
 		b = binary.AppendUvarint(b[:0], v.Level())
-		if v.Level() >= Level9 {
+		if v.Level() >= formatlevel.V9 {
 			b = binary.AppendUvarint(b, v.settings.Founded)
 		}
 		if v.Level() >= watchLevel {

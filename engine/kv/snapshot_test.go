@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 var update = flag.Bool("update", false, "rewrite golden files")
@@ -72,7 +74,7 @@ func sample() []Command {
 		{Op: OpDelete, Key: "gone"},
 		{Op: OpDeleteTree, Key: "tree/"},
 		{Op: OpDeleteCAS, Key: "never", Index: 7},
-		{ID: ID{Origin: 2, Seq: 9, Floor: 3}, Op: OpSettings, Settings: map[string]*string{SettingUnhealthyOpThreshold: &v, SettingMaxSyncDuration: nil}},
+		{ID: ID{Origin: 2, Seq: 9, Floor: 3}, Op: OpSettings, Settings: map[string]*string{settings.UnhealthyOpThreshold: &v, settings.MaxSyncDuration: nil}},
 		{ID: ID{Origin: 2, Seq: 10, Floor: 9}, Op: OpSettings, Settings: map[string]*string{"no.such": nil}},
 		{Op: OpBarrier},
 	}

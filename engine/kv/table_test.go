@@ -6,6 +6,8 @@ package kv
 import (
 	"bytes"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // Every table is declared completely, and snapshots, sizes, exports and restores treat it as declared.
@@ -56,7 +58,7 @@ func TestOperationsAreDeclaredCompletely(t *testing.T) {
 	names := map[string]bool{"": true}
 	for op := OpPut; op <= maxOp; op++ {
 		def := opDefs[op]
-		if names[def.name] || def.level < FirstLevel || def.apply == nil {
+		if names[def.name] || def.level < formatlevel.V1 || def.apply == nil {
 			t.Errorf("operation %d needs a unique name, a level and an apply function: %+v", op, def)
 		}
 		names[def.name] = true

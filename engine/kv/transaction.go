@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/btree"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // Verb is the action of a transaction operation. The values are stored on disk and are part of the wire protocol, so
@@ -253,7 +254,7 @@ func (o Op) hasTxn() bool { return o == OpTxn || o == OpCatalog || o == OpObject
 // attempt applies the operations to a copy of t, and adopts the copy if all succeed. Each operation sees the effects of
 // the earlier ones. All are tried, so that every error is reported.
 func (t *txn) attempt(ops []byte) (TxnResult, bool) {
-	return t.execute(ops, txnRun{left: MaxTxnAnswer, skips: t.level >= Level10})
+	return t.execute(ops, txnRun{left: MaxTxnAnswer, skips: t.level >= formatlevel.V10})
 }
 
 // execute implements attempt, with the options in run.

@@ -3,6 +3,8 @@
 
 package kv
 
+import "github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+
 // keyWork is the work of visiting one key, in the unit of Work.
 const keyWork = 256
 
@@ -14,7 +16,7 @@ func (m *StateMachine) Work(cmd []byte, limit int) int {
 	}
 	_, _, ops := PartsOf(cmd)
 	v := m.state.Load()
-	return v.work(ops, v.level >= Level10, limit)
+	return v.work(ops, v.level >= formatlevel.V10, limit)
 }
 
 // QueryWork is like Work, for a query.

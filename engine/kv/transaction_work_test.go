@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // withKeys returns a state at a level with the keys k0000, k0001 and so on.
@@ -28,7 +30,7 @@ func writingTxn(ops ...TxnOp) Command {
 func TestTreeReadsInLogAreBounded(t *testing.T) {
 	const keys = 5000
 	all := []TxnOp{{Verb: VerbGetTree, Key: "k"}}
-	for _, level := range []uint64{Level9, Level10} {
+	for _, level := range []uint64{formatlevel.V9, formatlevel.V10} {
 		m := withKeys(t, level, keys)
 		if res := apply(t, m, writingTxn(all...))[0]; !res.OK {
 			t.Errorf("level %d: a transaction that reads %d keys failed", level, keys)
@@ -54,13 +56,13 @@ func TestSkippedRanges(t *testing.T) {
 		return got
 	}
 	want := []string{"k0000v", "k0001", "k0050v", "k0099v"}
-	for _, level := range []uint64{Level9, Level10} {
+	for _, level := range []uint64{formatlevel.V9, formatlevel.V10} {
 		m := withKeys(t, level, 200)
 		if got := read(m.Read(Query{Kind: QueryTxn, Key: string(AppendTxn(nil, []TxnOp{op}))}).Entries[0].Value); !slices.Equal(got, want) {
 			t.Errorf("level %d: a query returns %v", level, got)
 		}
 		got := read([]byte(apply(t, m, writingTxn(op))[0].Message))
-		if level == Level9 && len(got) != 200 || level == Level10 && !slices.Equal(got, want) {
+		if level == formatlevel.V9 && len(got) != 200 || level == formatlevel.V10 && !slices.Equal(got, want) {
 			t.Errorf("level %d: the log returns %v", level, got)
 		}
 	}
@@ -68,7 +70,7 @@ func TestSkippedRanges(t *testing.T) {
 
 func TestWork(t *testing.T) {
 	const limit = 50 * keyWork
-	m := withKeys(t, Level10, 100)
+	m := withKeys(t, formatlevel.V10, 100)
 	hidden := TxnOp{Verb: VerbGetTree}
 	hidden.Skip([]KeyRange{{}})
 	for name, tc := range map[string]struct {
@@ -91,7 +93,7 @@ func TestWork(t *testing.T) {
 
 func TestOriginsAreBounded(t *testing.T) {
 	skipUnderRace(t)
-	for level, want := range map[uint64]int{Level9: dedupOrigins + 1, Level10: dedupOrigins * 7 / 8} {
+	for level, want := range map[uint64]int{formatlevel.V9: dedupOrigins + 1, formatlevel.V10: dedupOrigins * 7 / 8} {
 		m := withKeys(t, level, 1)
 		cmds := make([]Command, dedupOrigins+1)
 		for i := range cmds {

@@ -11,6 +11,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
@@ -120,14 +122,14 @@ func TestPermissionsRaiseListIndexes(t *testing.T) {
 		"new policy":      {setACL("policy/new", "1"), false},
 		"deleted token":   {transaction(ACL.Delete("token/t")), false},
 		"same policy":     {setACL("policy/p", "1"), false},
-		"other setting":   {setting(SettingAutoRepair, "false"), false},
+		"other setting":   {setting(settings.AutoRepair, "false"), false},
 		"changed token":   {setACL("token/t", "2"), true},
 		"changed policy":  {setACL("policy/p", "2"), true},
 		"deleted role":    {transaction(ACL.Delete("role/r")), true},
 		"anonymous token": {setACL(anonymousToken, "1"), true},
-		"default policy":  {setting(SettingACLDefault, "deny"), true},
+		"default policy":  {setting(settings.ACLDefault, "deny"), true},
 	} {
-		for _, level := range []uint64{Level11, watchLevel} {
+		for _, level := range []uint64{formatlevel.V11, watchLevel} {
 			m := New()
 			apply(t, m, Command{Op: OpLevel, Index: level}, Command{Op: OpPut, Key: "k"})
 			apply(t, m, setACL("token/t", "1"), setACL("policy/p", "1"), setACL("role/r", "1"))
@@ -174,13 +176,13 @@ func TestKeepUnchanged(t *testing.T) {
 
 func TestUnchangedKeysAreKeptByDefault(t *testing.T) {
 	put := Command{Op: OpPut, Key: "k"}
-	for _, first := range []uint64{FirstLevel, Level11, watchLevel} {
+	for _, first := range []uint64{formatlevel.V1, formatlevel.V11, watchLevel} {
 		m := New()
 		apply(t, m, Command{Op: OpLevel, Index: first}, put, Command{Op: OpLevel, Index: watchLevel})
 		if !put.With(m.Settings(), watchLevel).KeepUnchanged {
 			t.Errorf("created at level %d: KeepUnchanged is false", first)
 		}
-		if put.With(m.Settings(), Level11).KeepUnchanged {
+		if put.With(m.Settings(), formatlevel.V11).KeepUnchanged {
 			t.Error("a partition at level 11 received a command of level 12")
 		}
 	}

@@ -120,13 +120,6 @@ type Config struct {
 	Disks Disks
 }
 
-// The modes of Failover.
-const (
-	FailoverSideDisk    = options.SideDisk
-	FailoverAmongStores = options.AmongStores
-	FailoverDisabled    = options.Disabled
-)
-
 func (c *Config) setDefaults() {
 	setDefault(&c.Datacenter, "dc1")
 	setDefault(&c.BindAddress, "127.0.0.1")
@@ -142,7 +135,7 @@ func (c *Config) setDefaults() {
 	setDefault(&c.HTTPAddress, net.JoinHostPort(plain, strconv.Itoa(c.HTTPPort)))
 	setDefault(&c.AdvertiseAddress, net.JoinHostPort(c.BindAddress, strconv.Itoa(c.ServerPort)))
 	c.RaftLogStore = c.RaftLogStore.WithDefaults()
-	setDefault(&c.Failover.Mode, FailoverDisabled)
+	setDefault(&c.Failover.Mode, options.Disabled)
 	setDefault(&c.RetryWindow, 7*time.Second)
 	setDefault(&c.OpenTimeout, 40*time.Second)
 	setDefault(&c.RepairWait, 3*time.Second)
@@ -335,7 +328,7 @@ func (c *Config) validateFailover() error {
 	if refused := options.CheckFailover(f.Mode, len(c.Stores), f.Path != ""); refused != nil {
 		return fmt.Errorf("%w: %w", ErrConfig, refused)
 	}
-	if f.Mode == FailoverSideDisk {
+	if f.Mode == options.SideDisk {
 		if err := failover.ValidateSide(c.Stores[0].Path, f.Path); err != nil {
 			return fmt.Errorf("%w: Failover.Path = %q: %w", ErrConfig, f.Path, err)
 		}

@@ -11,8 +11,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // storeOptions connects the node's stores to its configuration and to its handling of failed disks.
@@ -31,7 +31,7 @@ func (n *Node) endures(ctx context.Context, log failover.Stall) bool {
 		return false
 	}
 	stall := health.Stall{
-		Setting:      n.activeSettings(n.partitions[0].Replica).Value(kv.SettingMaxSyncExit),
+		Setting:      n.activeSettings(n.partitions[0].Replica).Value(settings.MaxSyncExit),
 		Bridged:      log.Bridged,
 		Damaged:      log.Damaged,
 		NeedsRestart: log.NeedsRestart,

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
@@ -30,7 +31,7 @@ func TestDivergedServerStopsServing(t *testing.T) {
 			return nil
 		})
 
-		compare := kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingHashInterval: new("10ms")}}
+		compare := kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.HashInterval: new("10ms")}}
 		if _, err := c.Node(leader).Apply(t.Context(), "default", compare); err != nil {
 			t.Fatal(err)
 		}

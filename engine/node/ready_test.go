@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
@@ -151,7 +152,7 @@ func TestRestartedServerKeepsACLs(t *testing.T) {
 				snapshotAt("current")
 				dir := c.Config("a").Stores[0].Path
 				cluster.Eventually(t, "the cached settings", func() error {
-					if id, err := store.Read(dir); err != nil || id.Settings[kv.SettingACL] == "true" {
+					if id, err := store.Read(dir); err != nil || id.Settings[settings.ACL] == "true" {
 						return err
 					}
 					return errors.New("ACLs are disabled")
@@ -178,7 +179,7 @@ func TestRestartedServerKeepsACLs(t *testing.T) {
 				} else {
 					expectResponses(t, n, "", "503", register)
 				}
-				if id, err := store.Read(dir); err != nil || id.Settings != nil && id.Settings[kv.SettingACL] != "true" {
+				if id, err := store.Read(dir); err != nil || id.Settings != nil && id.Settings[settings.ACL] != "true" {
 					t.Errorf("the snapshot replaced the cached settings: %v, %v", id.Settings, err)
 				}
 				c.Isolate("a", false)
@@ -198,9 +199,9 @@ func TestACLChangeWaitsForLeadersDisk(t *testing.T) {
 		n := c.Node(name)
 		awaitResponses(t, n, "", "200", "GET /v1/session/list")
 		c.Data(name).Freeze()
-		n.Raft("default").Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingACL: new("true")}}), 0)
+		n.Raft("default").Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.ACL: new("true")}}), 0)
 		c.Put(c.LeaderOther("default", name), "k", "v")
-		if n.Settings().Settings[kv.SettingACL] == "true" {
+		if n.Settings().Settings[settings.ACL] == "true" {
 			t.Error("the leader applied an ACL change that its disk does not have")
 		}
 	})

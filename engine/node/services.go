@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 type (
@@ -90,7 +91,7 @@ func (n *Node) refusesLinkLocal(ctx context.Context) (bool, error) {
 	if err := p.Readable(ctx); err != nil {
 		return false, err
 	}
-	return p.State().Settings().Enabled(kv.SettingRefuseLinkLocal), nil
+	return p.State().Settings().Enabled(settings.RefuseLinkLocal), nil
 }
 
 // SetDefinitions replaces Config.Definitions. Checks keep their status. Invalid definitions change nothing.

@@ -29,6 +29,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/filelock"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
@@ -222,7 +223,7 @@ func open(ctx context.Context, opts Options) (*Agent, error) {
 	}
 	err := a.supervise(ctx)
 	if err != nil {
-		return nil, &agentapi.Error{What: "the agent cannot adopt the engine of the previous agent", Why: err.Error(),
+		return nil, &problem.Cause{What: "the agent cannot adopt the engine of the previous agent", Why: err.Error(),
 			Next: "Restore the file, or stop any engine that runs from " + opts.Dir + ", rename the file and restart the agent."}
 	}
 	if err := a.replaceOldBinary(); err != nil { // the agent must still respond, and a requested start tries again
@@ -271,7 +272,7 @@ func (a *Agent) load() error {
 		a.mu.dnsToken = rec.DNSToken
 		c, err := a.engineConfig(rec.Spec, a.mu.stores).Config()
 		if err != nil {
-			return &agentapi.Error{What: "the agent cannot use its stored spec", Why: fmt.Sprintf("%s: %v", filepath.Join(dir, nodedir.SpecFile), err),
+			return &problem.Cause{What: "the agent cannot use its stored spec", Why: fmt.Sprintf("%s: %v", filepath.Join(dir, nodedir.SpecFile), err),
 				Next: "Restore the file, or rename it and send the spec again."}
 		}
 		a.mu.spec, a.mu.written, a.mu.hash = rec.Spec, rec.Spec, c.Hash()

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agent"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	scratchdir "github.com/holdfastdb/terraform-provider-holdfast/test/scratch"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
@@ -324,7 +325,7 @@ func TestSpecChanges(t *testing.T) {
 			if tc.refused != "" {
 				_, perr := n.client.PutSpec(t.Context(), spec, nil)
 				for _, err := range []error{err, perr} {
-					if e, ok := errors.AsType[*agentapi.Error](err); !ok || e.Field != tc.refused || e.Next == "" {
+					if e, ok := errors.AsType[*problem.Cause](err); !ok || e.Field != tc.refused || e.Next == "" {
 						t.Errorf("%+v, want a refusal of %s", err, tc.refused)
 					}
 				}
@@ -377,7 +378,7 @@ func TestNextAgent(t *testing.T) {
 	first := n.running()
 	n.put(n.changed(func(s *agentapi.Spec) { s.RaftLogStore.Verification.Interval = "30s" }))
 	n.stop()
-	if _, err := n.client.Status(t.Context()); !errors.Is(err, agentapi.ErrUnreachable) {
+	if _, err := n.client.Status(t.Context()); !errors.Is(err, problem.ErrAgentUnreachable) {
 		t.Errorf("without an agent: %v", err)
 	}
 
@@ -442,7 +443,7 @@ func TestDamagedRecords(t *testing.T) {
 	} {
 		n.write(tc.name, tc.text)
 		err := agent.Run(t.Context(), n.options())
-		e, ok := errors.AsType[*agentapi.Error](err)
+		e, ok := errors.AsType[*problem.Cause](err)
 		if !ok || !strings.Contains(e.Why, tc.says) || e.Next == "" {
 			t.Errorf("%s of %q: %+v, want an agentapi.Error that contains %q", tc.name, tc.text, err, tc.says)
 		}
@@ -547,7 +548,7 @@ func TestSecondAgent(t *testing.T) {
 	n := newNode(t)
 	n.start()
 	err := agent.Run(t.Context(), n.options())
-	if e, ok := errors.AsType[*agentapi.Error](err); !ok || !strings.Contains(e.Why, fmt.Sprintf("pid %d", os.Getpid())) {
+	if e, ok := errors.AsType[*problem.Cause](err); !ok || !strings.Contains(e.Why, fmt.Sprintf("pid %d", os.Getpid())) {
 		t.Errorf("%v", err)
 	}
 	if _, err := n.client.Restart(t.Context()); err == nil {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 type applyRecord struct {
@@ -31,7 +32,7 @@ type applying struct {
 // Apply implements agentapi.Applies.
 func (a *Agent) Apply(_ context.Context, c agentapi.Apply) (agentapi.Applying, error) {
 	if c.ID == "" {
-		return agentapi.Applying{}, &agentapi.Error{What: "the request is refused", Why: "id is empty", Next: "Specify a string that is unique to this apply.", Field: "id"}
+		return agentapi.Applying{}, &problem.Cause{What: "the request is refused", Why: "id is empty", Next: "Specify a string that is unique to this apply.", Field: "id"}
 	}
 	a.applying.mu.Lock()
 	defer a.applying.mu.Unlock()

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // backupDirectory returns the local directory for backups, or "" if backups are disabled or stored elsewhere.
@@ -34,7 +35,7 @@ func checkRecipients(spec *agentapi.Spec) error {
 		return nil
 	}
 	if err := backupcrypt.CheckRecipients(strings.Fields(spec.Backup.Recipients)); err != nil {
-		return &agentapi.Error{What: "the node spec is refused", Why: "backup.recipients: " + err.Error(), Next: "Correct the key.", Field: "backup.recipients"}
+		return &problem.Cause{What: "the node spec is refused", Why: "backup.recipients: " + err.Error(), Next: "Correct the key.", Field: "backup.recipients"}
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 func TestInvalidRecipientIsRefused(t *testing.T) {
@@ -19,7 +20,7 @@ func TestInvalidRecipientIsRefused(t *testing.T) {
 	spec.Servers = []agentapi.Server{{Name: "a", Address: "127.0.0.1:8300", Voter: true}}
 	spec.Backup = &options.Backup{Destination: "s3://backups", Recipients: "age1mistyped"}
 	_, err := newAgent(Options{Dir: t.TempDir()}).PutSpec(t.Context(), spec, nil, true)
-	if e, ok := errors.AsType[*agentapi.Error](err); !ok || e.Field != "backup.recipients" {
+	if e, ok := errors.AsType[*problem.Cause](err); !ok || e.Field != "backup.recipients" {
 		t.Errorf("got %v", err)
 	}
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/status"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/memlock"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
 )
 
@@ -103,5 +104,5 @@ func (a *Agent) needBootDisk() error {
 	if !errors.Is(err, status.ErrNoAnswer) {
 		return nil
 	}
-	return &agentapi.Error{What: "the engine was not restarted, because the boot disk is unresponsive", Why: err.Error(), Next: "Check the disk, and try again when it responds."}
+	return &problem.Cause{What: "the engine was not restarted, because the boot disk is unresponsive", Why: err.Error(), Next: "Check the disk, and try again when it responds."}
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -76,7 +77,7 @@ func (a *Agent) ConvertLog(ctx context.Context) error {
 	inPlace := a.mu.spec == a.mu.written
 	a.mu.Unlock()
 	if !inPlace {
-		return &agentapi.Error{What: "no log was converted", Why: "the current spec is not fully applied yet", Next: "GET /v1/status reports the cause."}
+		return &problem.Cause{What: "no log was converted", Why: "the current spec is not fully applied yet", Next: "GET /v1/status reports the cause."}
 	}
 	if err := a.setConvertLog(true); err != nil {
 		return errors.Join(err, a.setConvertLog(false))
@@ -141,7 +142,7 @@ func refuseHungDisk(engine *api.NodeStores) error {
 	for i := range engine.Stores {
 		s := &engine.Stores[i]
 		if health.LastingStall(s) && s.Failover.PrimaryError == "" {
-			return &agentapi.Error{What: "the engine was not restarted, because a data disk hangs", Why: "no engine can start until the disk of " + s.Path + " responds",
+			return &problem.Cause{What: "the engine was not restarted, because a data disk hangs", Why: "no engine can start until the disk of " + s.Path + " responds",
 				Next: "Check the disk, and try again when it responds. If it is permanently gone, reboot the machine."}
 		}
 	}
@@ -151,7 +152,7 @@ func refuseHungDisk(engine *api.NodeStores) error {
 // Stop implements agentapi.Backend.
 func (a *Agent) Stop(ctx context.Context) error {
 	if err := a.sup.Stop(ctx); err != nil {
-		return &agentapi.Error{What: "the engine has not stopped yet", Why: err.Error(), Next: "The stop request is recorded, so no new engine will start. Check the node's disks."}
+		return &problem.Cause{What: "the engine has not stopped yet", Why: err.Error(), Next: "The stop request is recorded, so no new engine will start. Check the node's disks."}
 	}
 	return nil
 }
@@ -160,7 +161,7 @@ func (a *Agent) needSpec() error {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.mu.spec == nil {
-		return &agentapi.Error{What: "there is no engine to start", Why: "the node has no spec yet", Next: "Send one with PUT /v1/spec."}
+		return &problem.Cause{What: "there is no engine to start", Why: "the node has no spec yet", Next: "Send one with PUT /v1/spec."}
 	}
 	return nil
 }
@@ -187,9 +188,9 @@ func (a *Agent) awaitEngine(ctx context.Context, before int) error {
 	})
 	if err != nil {
 		if a.sup.State().Killed {
-			return &agentapi.Error{What: "the engine has not restarted yet", Why: supervise.ErrHeld.Error(), Next: "A new engine starts as soon as this one exits. Check the node's disks."}
+			return &problem.Cause{What: "the engine has not restarted yet", Why: supervise.ErrHeld.Error(), Next: "A new engine starts as soon as this one exits. Check the node's disks."}
 		}
-		return &agentapi.Error{What: "the engine has not started yet", Why: err.Error(), Next: "The agent continues; GET /v1/status shows its progress."}
+		return &problem.Cause{What: "the engine has not started yet", Why: err.Error(), Next: "The agent continues; GET /v1/status shows its progress."}
 	}
 	for {
 		a.mu.Lock()

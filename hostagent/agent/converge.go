@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // A convergence is one attempt to reconcile the node with its spec. It runs in the convergence loop, and continues even
@@ -80,7 +81,7 @@ func (a *Agent) takeTurn(ctx context.Context) (give func(), err error) {
 				why += ": " + doing.String()
 			}
 		}
-		return nil, &agentapi.Error{What: "the agent is busy", Why: why, Next: "This step changed nothing. Try again when GET /v1/status reports that the agent is idle."}
+		return nil, &problem.Cause{What: "the agent is busy", Why: why, Next: "This step changed nothing. Try again when GET /v1/status reports that the agent is idle."}
 	}
 }
 
@@ -185,7 +186,7 @@ func (a *Agent) convergeLocked(ctx context.Context, c *convergence) []agentapi.P
 	if whole && reload {
 		var err error
 		if told, err = a.reload(ctx, spec); err != nil {
-			c.nonBlocking = append(c.nonBlocking, problem("the reload signal was not sent to the engine", err, "The agent keeps retrying; a restart also applies the change."))
+			c.nonBlocking = append(c.nonBlocking, problemOf("the reload signal was not sent to the engine", err, "The agent keeps retrying; a restart also applies the change."))
 			told = false
 		}
 	}
@@ -226,7 +227,7 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 		err = errors.New("missing user " + units.DefaultUser + ", or its group, in /etc/passwd and /etc/group, where system services expect them")
 	}
 	if err != nil {
-		return []agentapi.Problem{problem("the engine's user does not exist", err, "The agent keeps retrying.")}
+		return []agentapi.Problem{problemOf("the engine's user does not exist", err, "The agent keeps retrying.")}
 	}
 	mounts, problems := a.disksLocked(ctx, c, spec, stores, at)
 	if len(problems) > 0 {
@@ -244,10 +245,10 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 		c.doing(o)
 	}
 	if err := a.certs.Reconcile(ctx, spec); err != nil {
-		return []agentapi.Problem{problem("the node's certificates are not installed", err, "")}
+		return []agentapi.Problem{problemOf("the node's certificates are not installed", err, "")}
 	}
 	if err := a.certs.CopyCA(spec); err != nil {
-		c.nonBlocking, c.again = append(c.nonBlocking, problem("the CA is not copied to every data disk", err, "Check the disk. The agent keeps trying.")), true
+		c.nonBlocking, c.again = append(c.nonBlocking, problemOf("the CA is not copied to every data disk", err, "Check the disk. The agent keeps trying.")), true
 	}
 	if problems = a.programLocked(); len(problems) > 0 {
 		return problems
@@ -261,7 +262,7 @@ func (a *Agent) partsLocked(ctx context.Context, c *convergence, spec *agentapi.
 		next.Stores = append(next.Stores, storeRecord{st.Path, ids[i]})
 	}
 	if err := a.install(spec, next); err != nil {
-		return []agentapi.Problem{problem("the engine's configuration is not installed", err, "The agent keeps retrying.")}
+		return []agentapi.Problem{problemOf("the engine's configuration is not installed", err, "The agent keeps retrying.")}
 	}
 	return a.servicesLocked(ctx, c, spec, mounts)
 }
@@ -302,7 +303,7 @@ func (a *Agent) directoriesLocked(spec *agentapi.Spec, stores storesRecord, at n
 	wg.Wait()
 	for i, w := range ws {
 		if errs[i] != nil {
-			problems = append(problems, problem("the directory "+w.Path+" is not ready", errs[i], "The agent keeps retrying."))
+			problems = append(problems, problemOf("the directory "+w.Path+" is not ready", errs[i], "The agent keeps retrying."))
 		}
 	}
 	return ids, problems

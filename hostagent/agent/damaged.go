@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
@@ -86,7 +87,7 @@ func (a *Agent) replaceDamaged(spec *agentapi.Spec, stores storesRecord) error {
 	}
 	path := stores.Stores[i].Path
 	refuse := func(why, next string) error {
-		return &agentapi.Error{What: "the store " + path + " was not replaced", Why: why, Next: next, Field: "replace_store"}
+		return &problem.Cause{What: "the store " + path + " was not replaced", Why: why, Next: next, Field: "replace_store"}
 	}
 	switch {
 	case a.sup.State().Process != nil:

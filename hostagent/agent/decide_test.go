@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 )
 
@@ -63,7 +64,7 @@ func TestCompatible(t *testing.T) {
 				tc.change(spec)
 			}
 			err := compatible(current, spec, tc.stores)
-			e, ok := errors.AsType[*agentapi.Error](err)
+			e, ok := errors.AsType[*problem.Cause](err)
 			switch {
 			case tc.field == "" && err != nil:
 				t.Error(err)
@@ -149,7 +150,7 @@ func TestLoadRecord(t *testing.T) {
 			if found != tc.found || !errors.Is(err, tc.err) {
 				t.Fatalf("found %v, %v", found, err)
 			}
-			if e, ok := errors.AsType[*agentapi.Error](err); err != nil && (!ok || e.Next == "" || !strings.Contains(e.Why, path)) {
+			if e, ok := errors.AsType[*problem.Cause](err); err != nil && (!ok || e.Next == "" || !strings.Contains(e.Why, path)) {
 				t.Errorf("%v, want %s and a next step", err, path)
 			}
 		})

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/disk"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
@@ -329,8 +330,8 @@ func ephemeralProblems(p disk.Plan) (all []agentapi.Problem) {
 var specFields = strings.NewReplacer(".disk.fstype", ".disk.filesystem", ".disk.min_size", ".disk.min_size_bytes", ".disk.wipe_only", ".disk.wipe")
 
 // refusalOf combines refusals from package disk into one error that uses the node spec's field names.
-func refusalOf(refusals ...*disk.Refusal) *agentapi.Error {
-	var all *agentapi.Error
+func refusalOf(refusals ...*disk.Refusal) *problem.Cause {
+	var all *problem.Cause
 	for _, r := range refusals {
 		field := specFields.Replace(r.Field)
 		owner, _, _ := strings.Cut(field, ".disk")
@@ -339,7 +340,7 @@ func refusalOf(refusals ...*disk.Refusal) *agentapi.Error {
 			why = fmt.Sprintf("%s: %s: want %s, found %s", r.Device, field, r.Want, r.Found)
 		}
 		if all == nil {
-			all = &agentapi.Error{What: "the disk of " + owner + " is refused, and this step changed nothing", Why: why, Next: r.Next, Field: field, DiskAbsent: r.Absent}
+			all = &problem.Cause{What: "the disk of " + owner + " is refused, and this step changed nothing", Why: why, Next: r.Next, Field: field, DiskAbsent: r.Absent}
 			continue
 		}
 		all.DiskAbsent = all.DiskAbsent && r.Absent
@@ -355,14 +356,14 @@ func refusalOf(refusals ...*disk.Refusal) *agentapi.Error {
 func diskProblems(err error) []agentapi.Problem {
 	var problems []agentapi.Problem
 	for _, r := range disk.Refusals(err) {
-		problems = append(problems, problem("", refusalOf(r), ""))
+		problems = append(problems, problemOf("", refusalOf(r), ""))
 	}
 	switch {
 	case len(problems) > 0:
 	case errors.Is(err, disk.ErrBusy):
-		problems = append(problems, problem("the disks are not ready", err, "The agent continues when the operation completes."))
+		problems = append(problems, problemOf("the disks are not ready", err, "The agent continues when the operation completes."))
 	default:
-		problems = append(problems, problem("the disks are not ready", err, "Check the disks and the agent's log; the agent keeps retrying."))
+		problems = append(problems, problemOf("the disks are not ready", err, "Check the disks and the agent's log; the agent keeps retrying."))
 	}
 	return problems
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
@@ -94,7 +95,7 @@ func (a *Agent) lostDirectories(spec *agentapi.Spec, stores storesRecord, recrea
 			}
 			return layout.Decide(w, f)
 		})
-		if e, ok := errors.AsType[*agentapi.Error](err); ok {
+		if e, ok := errors.AsType[*problem.Cause](err); ok {
 			return nil, e
 		}
 		if step == layout.Replace {
@@ -113,7 +114,7 @@ func ReplaceStore(opts Options, path string) (id string, err error) {
 		return "", err
 	}
 	refuse := func(why, next string) error {
-		return &agentapi.Error{What: "the store " + path + " was not recreated", Why: why, Next: next}
+		return &problem.Cause{What: "the store " + path + " was not recreated", Why: why, Next: next}
 	}
 	spec, stores := a.mu.spec, a.mu.stores
 	if spec == nil || stores.id(path) == "" {

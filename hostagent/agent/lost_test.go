@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agent"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
@@ -36,7 +37,7 @@ func TestReplaceStore(t *testing.T) {
 	replace := func(says string) {
 		t.Helper()
 		_, err := agent.ReplaceStore(opts, path)
-		if e, ok := errors.AsType[*agentapi.Error](err); !ok || !strings.Contains(e.Why, says) || e.Next == "" {
+		if e, ok := errors.AsType[*problem.Cause](err); !ok || !strings.Contains(e.Why, says) || e.Next == "" {
 			t.Errorf("want %q, got %v", says, err)
 		}
 	}
@@ -55,7 +56,7 @@ func TestReplaceStore(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = n.client.PutSpec(t.Context(), n.spec, nil)
-	if e, ok := errors.AsType[*agentapi.Error](err); !ok || !strings.Contains(e.Next, "holdfast agent replace-store "+path) {
+	if e, ok := errors.AsType[*problem.Cause](err); !ok || !strings.Contains(e.Next, "holdfast agent replace-store "+path) {
 		t.Fatalf("%+v", err)
 	}
 	id, err := agent.ReplaceStore(opts, path)

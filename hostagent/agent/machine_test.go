@@ -23,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
@@ -323,7 +324,7 @@ func TestRestartRequired(t *testing.T) {
 func TestDisksNeedAMachine(t *testing.T) {
 	a := newAgent(Options{Dir: t.TempDir(), Logger: hclog.NewNullLogger()})
 	_, err := a.acceptLocked(t.Context(), machineSpec(), nil, true)
-	if e, ok := errors.AsType[*agentapi.Error](err); !ok || e.Field != "stores.0.disk" {
+	if e, ok := errors.AsType[*problem.Cause](err); !ok || e.Field != "stores.0.disk" {
 		t.Errorf("%v", err)
 	}
 }
@@ -340,7 +341,7 @@ func TestOwnDirectories(t *testing.T) {
 		spec := machineSpec()
 		edit(spec)
 		err := a.checkSupported(spec)
-		if e, ok := errors.AsType[*agentapi.Error](err); (err == nil) != (field == "") || err != nil && (!ok || e.Field != field) {
+		if e, ok := errors.AsType[*problem.Cause](err); (err == nil) != (field == "") || err != nil && (!ok || e.Field != field) {
 			t.Errorf("%s: %v", field, err)
 		}
 	}
@@ -407,7 +408,7 @@ func TestPreviewChecksSteps(t *testing.T) {
 		t.Fatal(err)
 	}
 	spec.Provision = []agentapi.Step{{Name: "motd", File: &agentapi.FileStep{Path: "/etc/motd", Mode: "rw"}}}
-	if e, ok := errors.AsType[*agentapi.Error](preview()); !ok || e.Field != "provision.motd.file.mode" {
+	if e, ok := errors.AsType[*problem.Cause](preview()); !ok || e.Field != "provision.motd.file.mode" {
 		t.Errorf("%+v", e)
 	}
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/readonly"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/observer"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // hasObserverSocket reports whether this is the machine's own agent, which the observers' account leads to.
@@ -72,7 +73,7 @@ func (a *Agent) admitObservers(spec *agentapi.Spec) error {
 // observedAgent implements readonly.Node.
 type observedAgent struct{ *Agent }
 
-var errNoSpec = &agentapi.Error{What: "the node cannot be observed", Why: "it has no spec yet", Next: "Apply its configuration."}
+var errNoSpec = &problem.Cause{What: "the node cannot be observed", Why: "it has no spec yet", Next: "Apply its configuration."}
 
 // Claim implements readonly.Node.
 func (a observedAgent) Claim() (observer.Claim, error) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // programDir returns the directory of the engine's binary: that of the agent's binary in systemd mode, and the node
@@ -26,7 +27,7 @@ func programDir(o Options) string {
 // programLocked ensures that the engine's binary is installed. The caller holds the turn.
 func (a *Agent) programLocked() []agentapi.Problem {
 	if err := a.program.Ensure(a.pid()); err != nil {
-		return []agentapi.Problem{problem("the engine binary is not installed", err, "The agent keeps retrying.")}
+		return []agentapi.Problem{problemOf("the engine binary is not installed", err, "The agent keeps retrying.")}
 	}
 	return nil
 }
@@ -94,10 +95,10 @@ func (a *Agent) rollBackBinary(ctx context.Context, why string) error {
 		return err
 	}
 	a.log.Error("the new engine binary is unhealthy: rolling back to the previous one", "version", a.opts.Version, "why", why)
-	refused := &agentapi.Error{What: "the engine is unhealthy with its new binary, " + a.opts.Version, Why: why,
+	refused := &problem.Cause{What: "the engine is unhealthy with its new binary, " + a.opts.Version, Why: why,
 		Next: "The previous binary is running again. See the engine's log; the next requested restart tries the new binary again."}
 	a.mu.Lock()
-	p := problem("", refused, "")
+	p := problemOf("", refused, "")
 	p.Beside = true
 	a.mu.refused = &p
 	converts := a.mu.convert
@@ -137,7 +138,7 @@ func (a *Agent) pid() int {
 func (a *Agent) installNewBinary() error {
 	newer, err := a.program.Take()
 	if err != nil {
-		return &agentapi.Error{What: "the new engine binary cannot be installed", Why: err.Error(), Next: "Nothing was restarted. Fix the cause and try again."}
+		return &problem.Cause{What: "the new engine binary cannot be installed", Why: err.Error(), Next: "Nothing was restarted. Fix the cause and try again."}
 	}
 	if newer {
 		a.log.Info("installing a new engine binary", "version", a.opts.Version)

@@ -75,7 +75,7 @@ func (a *Agent) provisionLocked(ctx context.Context, c *convergence, spec *agent
 func (a *Agent) runSteps(ctx context.Context, c *convergence, spec *agentapi.Spec, at provisioning) (p *agentapi.Problem, again bool) {
 	steps, err := provision.FromSpec(spec.Provision, at.secrets)
 	if err != nil {
-		return new(problem("the provisioning steps cannot be run", err, "Send the spec again.")), false
+		return new(problemOf("the provisioning steps cannot be run", err, "Send the spec again.")), false
 	}
 	host, begun := a.provisionHost(spec.Node), false
 	run := host.Resume
@@ -101,17 +101,17 @@ func (a *Agent) runSteps(ctx context.Context, c *convergence, spec *agentapi.Spe
 	e, ok := errors.AsType[*provision.StepError](err)
 	switch {
 	case ctx.Err() != nil: // the agent is exiting; the next one resumes
-		return new(problem("provisioning was interrupted", err, "Provisioning resumes when the agent restarts.")), true
+		return new(problemOf("provisioning was interrupted", err, "Provisioning resumes when the agent restarts.")), true
 	case !ok:
-		return new(problem("the provisioning steps cannot be run", err, "See the error, and send the spec again.")), !begun && !errors.Is(err, provision.ErrCorrupt) && !errors.Is(err, provision.ErrVersion)
+		return new(problemOf("the provisioning steps cannot be run", err, "See the error, and send the spec again.")), !begun && !errors.Is(err, provision.ErrCorrupt) && !errors.Is(err, provision.ErrVersion)
 	case errors.Is(err, provision.ErrUnknownSecret):
-		return new(problem("step "+e.Step+" lacks a secret", e.Err, "Apply again: secrets are sent with the spec and kept only in the agent's memory.")), false
+		return new(problemOf("step "+e.Step+" lacks a secret", e.Err, "Apply again: secrets are sent with the spec and kept only in the agent's memory.")), false
 	case errors.Is(err, provision.ErrFailedBefore):
-		return new(problem("step "+e.Step+" failed", e.Err, "Fix it, and apply again.")), false
+		return new(problemOf("step "+e.Step+" failed", e.Err, "Fix it, and apply again.")), false
 	case e.Attempts > 1:
 		e.Err = fmt.Errorf("%d attempts, last error: %w", e.Attempts, e.Err)
 	}
-	return new(problem("step "+e.Step+" failed", e.Err, "Fix it, and apply again: it is not retried until then.")), false
+	return new(problemOf("step "+e.Step+" failed", e.Err, "Fix it, and apply again: it is not retried until then.")), false
 }
 
 // readSteps caches the recorded state of the steps for the status, in the spec's order.
@@ -156,7 +156,7 @@ func (a *Agent) planSteps(spec *agentapi.Spec, secrets agentapi.Secrets) ([]agen
 	const what = "the provisioning steps cannot be planned"
 	steps, err := provision.FromSpec(spec.Provision, secrets)
 	if err != nil {
-		return nil, []agentapi.Problem{problem(what, err, "Correct the steps.")}
+		return nil, []agentapi.Problem{problemOf(what, err, "Correct the steps.")}
 	}
 	made := make(chan provision.Plan, 1) // avoids a data race with a result that arrives after the timeout
 	err = a.disks.Do("the files of provisioning steps", diskBound, func() error {
@@ -165,7 +165,7 @@ func (a *Agent) planSteps(spec *agentapi.Spec, secrets agentapi.Secrets) ([]agen
 		return err
 	})
 	if err != nil {
-		return nil, []agentapi.Problem{problem(what, err, "See the error.")}
+		return nil, []agentapi.Problem{problemOf(what, err, "See the error.")}
 	}
 	return operations(<-made, spec.Provision), nil
 }

@@ -22,6 +22,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // shell returns a step that runs commands in the node directory.
@@ -141,7 +142,7 @@ func TestProvisionRefused(t *testing.T) {
 		_, dry := n.client.DryRun(t.Context(), spec, nil)
 		_, wet := n.client.PutSpec(t.Context(), spec, nil)
 		for _, err := range []error{dry, wet} {
-			if e, ok := errors.AsType[*agentapi.Error](err); !ok || e.Field != field || e.Next == "" {
+			if e, ok := errors.AsType[*problem.Cause](err); !ok || e.Field != field || e.Next == "" {
 				t.Errorf("%v, want a refusal of %s", err, field)
 			}
 		}

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
 
@@ -80,7 +81,7 @@ func TestRoles(t *testing.T) {
 		"a request to a client node":  {web, "a", toWeb},
 	} {
 		_, err := tc.from.client.ExportPKIToServer(t.Context(), tc.server, tc.to)
-		if refusal, ok := errors.AsType[*agentapi.Error](err); !ok || refusal.Field != "server" {
+		if refusal, ok := errors.AsType[*problem.Cause](err); !ok || refusal.Field != "server" {
 			t.Errorf("%s: got %v, want a refusal", name, err)
 		}
 	}
@@ -106,7 +107,7 @@ func TestRoles(t *testing.T) {
 			map[string]agentapi.ExternalCertificates{"a": external(a, server), "web": external(web, client)}, nil)
 	}
 	server := ca.Issue("server.dc1.consul")
-	if e, ok := errors.AsType[*agentapi.Error](install(server, server)); !ok || e.Field != "role" || s.collect()["a"].External {
+	if e, ok := errors.AsType[*problem.Cause](install(server, server)); !ok || e.Field != "role" || s.collect()["a"].External {
 		t.Errorf("a server's certificate for the client node: %v", e)
 	}
 	check(install(server, ca.Issue("client.dc1.consul")))

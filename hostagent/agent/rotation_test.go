@@ -34,6 +34,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enginebinary"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // secured is a cluster of agents whose engines have certificates.
@@ -493,7 +494,7 @@ func TestCertificates(t *testing.T) {
 		"node":       {Cluster: n.spec.Cluster, Node: "b"},
 	} {
 		_, err := n.client.MakeCA(t.Context(), ca)
-		if e, ok := errors.AsType[*agentapi.Error](err); !ok || e.Field != name || e.Next == "" {
+		if e, ok := errors.AsType[*problem.Cause](err); !ok || e.Field != name || e.Next == "" {
 			t.Errorf("%s: %+v", name, err)
 		}
 	}

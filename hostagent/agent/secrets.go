@@ -9,6 +9,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/agenttokens"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // An engineSecret is sent next to a spec, which has only its version. The agent stores it, because the engine needs it at
@@ -17,7 +18,7 @@ type engineSecret struct {
 	attribute string
 	name      string // in agentapi.Secrets
 	version   func(*agentapi.Spec) string
-	check     func(secret, version string) *agentapi.Error
+	check     func(secret, version string) *problem.Cause
 }
 
 var (
@@ -43,7 +44,7 @@ func (e engineSecret) resolve(current *agentapi.Spec, stored string, spec *agent
 	case version == "", secret == "" && dryRun:
 		return "", nil
 	case stored != "" && secret != stored:
-		return "", &agentapi.Error{What: "the node spec is refused", Why: fmt.Sprintf("%[1]s has changed, but %[1]s_version has not", e.attribute),
+		return "", &problem.Cause{What: "the node spec is refused", Why: fmt.Sprintf("%[1]s has changed, but %[1]s_version has not", e.attribute),
 			Next: "Restore the previous value, or change " + e.attribute + "_version to replace it.", Field: e.attribute}
 	}
 	if refused := e.check(secret, version); refused != nil {

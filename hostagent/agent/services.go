@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/takeover"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout/disk"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // host converts a spec, and the mounts of its disks, to a units.Host.
@@ -105,7 +106,7 @@ func (a *Agent) userLocked(ctx context.Context) []agentapi.Problem {
 		err = units.Do(ctx, sys, actions, nil)
 	}
 	if err != nil {
-		return []agentapi.Problem{problem("the engine's user does not exist", err, "See the error; the agent keeps retrying.")}
+		return []agentapi.Problem{problemOf("the engine's user does not exist", err, "See the error; the agent keeps retrying.")}
 	}
 	return nil
 }
@@ -133,10 +134,10 @@ func (a *Agent) servicesLocked(ctx context.Context, c *convergence, spec *agenta
 		})
 	}
 	if err != nil {
-		return []agentapi.Problem{problem("the services are not installed", err, "See the error; the agent keeps retrying.")}
+		return []agentapi.Problem{problemOf("the services are not installed", err, "See the error; the agent keeps retrying.")}
 	}
 	if err := a.admitObservers(spec); err != nil {
-		c.nonBlocking, c.again = append(c.nonBlocking, problem("observers cannot connect", err, "See the agent's log, and restart the agent.")), true
+		c.nonBlocking, c.again = append(c.nonBlocking, problemOf("observers cannot connect", err, "See the agent's log, and restart the agent.")), true
 	}
 	return nil
 }
@@ -148,7 +149,7 @@ func (a *Agent) redirectLocked(ctx context.Context, spec *agentapi.Spec) []agent
 		return nil
 	}
 	if err := takeover.Follow(ctx, a.opts.Dir, a.clientDir(), spec.ConsulAgent); err != nil {
-		return []agentapi.Problem{problem("the ports of Consul's agent stay redirected", err, "The agent keeps retrying.")}
+		return []agentapi.Problem{problemOf("the ports of Consul's agent stay redirected", err, "The agent keeps retrying.")}
 	}
 	return nil
 }
@@ -169,7 +170,7 @@ func serviceOperations(actions []units.Action) []agentapi.Operation {
 }
 
 // operations returns, in order, what would be done on the machine for a spec after its provisioning steps, and the
-// problems that would prevent it. If the spec must be rejected, err is an *agentapi.Error.
+// problems that would prevent it. If the spec must be rejected, err is an *problem.Cause.
 func (a *Agent) operations(ctx context.Context, spec *agentapi.Spec, stores storesRecord, recreate bool) (ops []agentapi.Operation, problems []agentapi.Problem, err error) {
 	var mounts []disk.Mount
 	if a.opts.Systemd {
@@ -198,11 +199,11 @@ func (a *Agent) operations(ctx context.Context, spec *agentapi.Spec, stores stor
 	ops = append(ops, a.certs.PendingSignature(spec)...)
 	if a.opts.Systemd {
 		plan, err := a.servicePlan(ctx, spec, mounts)
-		if e, ok := errors.AsType[*agentapi.Error](err); ok {
-			return ops, []agentapi.Problem{problem("", e, "")}, e
+		if e, ok := errors.AsType[*problem.Cause](err); ok {
+			return ops, []agentapi.Problem{problemOf("", e, "")}, e
 		}
 		if err != nil {
-			return ops, []agentapi.Problem{problem("the services cannot be inspected", err, "See the error.")}, nil
+			return ops, []agentapi.Problem{problemOf("the services cannot be inspected", err, "See the error.")}, nil
 		}
 		services := serviceOperations(plan.actions)
 		if len(services) > 0 {

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/agenttokens"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/defaults"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // PutSpec implements agentapi.Backend. If the convergence takes longer than convergenceWait, it continues in the background
@@ -144,12 +145,12 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 // checkSupported rejects a spec that the agent's mode does not support.
 func (a *Agent) checkSupported(spec *agentapi.Spec) error {
 	if len(spec.ObserverKeys) > 0 && !a.opts.Systemd {
-		return &agentapi.Error{What: "the node spec is refused", Why: "observer_keys: this agent does not run in systemd mode, and does not manage accounts",
+		return &problem.Cause{What: "the node spec is refused", Why: "observer_keys: this agent does not run in systemd mode, and does not manage accounts",
 			Next: "Omit observer_keys, or install the agent with `holdfast agent install`.", Field: "observer_keys"}
 	}
 	for _, w := range desiredDirectories(spec, storesRecord{}, false) {
 		if w.Mount != "" && !a.opts.Systemd {
-			return &agentapi.Error{What: "the node spec is refused", Why: w.Field + ".disk: this agent does not run in systemd mode, and does not mount disks",
+			return &problem.Cause{What: "the node spec is refused", Why: w.Field + ".disk: this agent does not run in systemd mode, and does not mount disks",
 				Next: "Omit disk, or install the agent with `holdfast agent install`.", Field: w.Field + ".disk"}
 		}
 		if !a.opts.Systemd {
@@ -159,7 +160,7 @@ func (a *Agent) checkSupported(spec *agentapi.Spec) error {
 			field, path := named[0], named[1]
 			for _, dir := range []string{a.opts.Dir, filepath.Dir(units.DefaultConfig)} {
 				if path != "" && (within(path, dir) || within(dir, path)) {
-					return &agentapi.Error{What: "the node spec is refused", Why: fmt.Sprintf("%s = %q: the agent keeps its own files in %s", field, path, dir),
+					return &problem.Cause{What: "the node spec is refused", Why: fmt.Sprintf("%s = %q: the agent keeps its own files in %s", field, path, dir),
 						Next: "Specify another directory, such as /srv/holdfast/data1/store.", Field: field}
 				}
 			}
@@ -198,21 +199,21 @@ func compatible(current, spec *agentapi.Spec, stores storesRecord) error {
 			{"node", current.Node, spec.Node},
 		} {
 			if f.is != f.want {
-				return &agentapi.Error{What: what, Why: fmt.Sprintf("%s = %q: this node has %q", f.field, f.want, f.is),
+				return &problem.Cause{What: what, Why: fmt.Sprintf("%s = %q: this node has %q", f.field, f.want, f.is),
 					Next: "Send it to the correct node. The cluster and name of a node cannot be changed.", Field: f.field}
 			}
 		}
 	}
 	if current != nil && current.IsClient() != spec.IsClient() {
 		kind := map[bool]string{true: "client", false: "server"}
-		return &agentapi.Error{What: what, Why: fmt.Sprintf("node %s is a %s, and cannot become a %s", spec.Node, kind[current.IsClient()], kind[spec.IsClient()]),
+		return &problem.Cause{What: what, Why: fmt.Sprintf("node %s is a %s, and cannot become a %s", spec.Node, kind[current.IsClient()], kind[spec.IsClient()]),
 			Next: "Remove the node from its cluster, and add it again.", Field: "node"}
 	}
 	for i, rec := range stores.Stores {
 		if i < len(spec.Stores) && spec.Stores[i].Path == rec.Path {
 			if current != nil && i < len(current.Stores) && current.Stores[i].Disk != nil && spec.Stores[i].Disk == nil {
 				field := fmt.Sprintf("stores.%d.disk", i)
-				return &agentapi.Error{What: what, Why: fmt.Sprintf("%s is missing: the store %s is on a disk that the agent mounts at %s", field, rec.ID, current.Stores[i].Disk.Mount),
+				return &problem.Cause{What: what, Why: fmt.Sprintf("%s is missing: the store %s is on a disk that the agent mounts at %s", field, rec.ID, current.Stores[i].Disk.Mount),
 					Next: "Keep the disk: without its mount the engine would not start again.", Field: field}
 			}
 			continue
@@ -222,7 +223,7 @@ func compatible(current, spec *agentapi.Spec, stores storesRecord) error {
 			got = spec.Stores[i].Path
 		}
 		field := fmt.Sprintf("stores.%d.path", i)
-		return &agentapi.Error{What: what, Why: fmt.Sprintf("%s = %q: the store with ID %s is at %s", field, got, rec.ID, rec.Path),
+		return &problem.Cause{What: what, Why: fmt.Sprintf("%s = %q: the store with ID %s is at %s", field, got, rec.ID, rec.Path),
 			Next: "Keep the existing stores in their order, and append new ones; moving and removing stores is not supported.", Field: field}
 	}
 	return nil
@@ -314,9 +315,9 @@ func (a *Agent) clientDir() string {
 	return filepath.Join(a.opts.Dir, nodedir.ClientDir)
 }
 
-// problem converts an error to a status problem.
-func problem(what string, err error, next string) agentapi.Problem {
-	if e, ok := errors.AsType[*agentapi.Error](err); ok {
+// problemOf converts an error to a status problem.
+func problemOf(what string, err error, next string) agentapi.Problem {
+	if e, ok := errors.AsType[*problem.Cause](err); ok {
 		return agentapi.Problem{What: e.What, Why: e.Why, Next: e.Next, At: time.Now()}
 	}
 	return agentapi.Problem{What: what, Why: err.Error(), Next: next, At: time.Now()}

@@ -89,9 +89,9 @@ func (a *Agent) observe(ctx context.Context) (_ agentapi.Status, stalled bool) {
 			// The directory is being created, or the convergence has reported it.
 		case errors.Is(err, status.ErrNoAnswer):
 			stalled = true
-			problems = append(problems, problem("a disk is unresponsive", err, "Check the disk; the status shows its last known state."))
+			problems = append(problems, problemOf("a disk is unresponsive", err, "Check the disk; the status shows its last known state."))
 		default:
-			problems = append(problems, problem("a directory cannot be inspected", err, "See the error."))
+			problems = append(problems, problemOf("a directory cannot be inspected", err, "See the error."))
 		}
 	}
 	st.Problems = problems
@@ -117,13 +117,13 @@ func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (a
 	e := agentapi.Engine{Wanted: wanted(sup), Restarts: sup.Restarts, LastExit: sup.LastExit, HTTPAddress: httpAddress(spec)}
 	var problems []agentapi.Problem
 	if sup.Err != nil {
-		problems = append(problems, passing(problem("the engine cannot be started or stopped", sup.Err, "The agent keeps retrying.")))
+		problems = append(problems, passing(problemOf("the engine cannot be started or stopped", sup.Err, "The agent keeps retrying.")))
 	}
 	p := sup.Process
 	if p == nil {
 		e.State = stateWithoutProcess(sup)
 		if sup.Idle {
-			problems = append(problems, problem("the engine is not running", errors.New("systemd stopped it without a request to the agent: it was stopped manually, or a required mount disappeared"),
+			problems = append(problems, problemOf("the engine is not running", errors.New("systemd stopped it without a request to the agent: it was stopped manually, or a required mount disappeared"),
 				"See journalctl -u "+units.EngineUnit+"; an apply or an agent restart starts it."))
 		}
 		return e, problems
@@ -136,7 +136,7 @@ func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (a
 		stores, address, err := a.queryEngine(ctx, run, spec)
 		switch {
 		case err == nil && !ours(spec, stores):
-			problems = append(problems, problem("another engine responds at "+address,
+			problems = append(problems, problemOf("another engine responds at "+address,
 				fmt.Errorf("it is node %q of cluster %s", stores.Node, stores.ClusterID), "Stop it, or give this node another address or port."))
 		case err == nil:
 			e.State, e.Stores, e.Version, e.HTTPAddress = agentapi.EngineRunning, stores, stores.Version, address
@@ -149,12 +149,12 @@ func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (a
 			if spec.IsClient() {
 				var err error
 				if e.Leader, err = status.Leader(ctx, address, engineQueryTimeout); err != nil {
-					problems = append(problems, passing(problem("this client node cannot reach a leader", err, "It keeps retrying. Check that the servers have a leader, and that this machine can reach them.")))
+					problems = append(problems, passing(problemOf("this client node cannot reach a leader", err, "It keeps retrying. Check that the servers have a leader, and that this machine can reach them.")))
 				}
 			}
 		}
 	} else {
-		problems = append(problems, problem("the engine was killed but has not exited", supervise.ErrHeld, "Check the node's disks. No other engine starts until it exits."))
+		problems = append(problems, problemOf("the engine was killed but has not exited", supervise.ErrHeld, "Check the node's disks. No other engine starts until it exits."))
 	}
 	d := a.drift(run.config, spec)
 	e.RestartRequired, e.Overridden = a.restartRequired(run, d, spec, hash, e.Version), d.overridden

@@ -28,11 +28,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// ErrUnreachable is wrapped in the error if no agent responded: the socket is missing or has no listener, the
-// connection broke, or the request timed out. The request may or may not have taken effect. Every request of this API
-// is safe to retry.
-var ErrUnreachable = problem.ErrAgentUnreachable
-
 // answerTimeout bounds a call whose context has no deadline.
 const answerTimeout = time.Minute
 
@@ -182,19 +177,19 @@ func call[T any](ctx context.Context, c *Client, method, path string, body any) 
 	return answer, nil
 }
 
-// unreachable wraps err in ErrUnreachable, unless the caller canceled the request, which implies nothing about the
+// unreachable wraps err in problem.ErrAgentUnreachable, unless the caller canceled the request, which implies nothing about the
 // agent.
 func (c *Client) unreachable(ctx context.Context, err error) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return ctx.Err()
 	}
-	return fmt.Errorf("%w%s: %w", ErrUnreachable, c.where, err)
+	return fmt.Errorf("%w%s: %w", problem.ErrAgentUnreachable, c.where, err)
 }
 
-func refusal(method, path, status string, body []byte) *Error {
-	var e Error
+func refusal(method, path, status string, body []byte) *problem.Cause {
+	var e problem.Cause
 	if err := json.Unmarshal(body, &e); err != nil || e.What == "" {
-		e = Error{
+		e = problem.Cause{
 			What: fmt.Sprintf("the agent refused %s %s", method, path),
 			Why:  strings.TrimSpace(status + " " + string(body[:min(len(body), 200)])),
 		}

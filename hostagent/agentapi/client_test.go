@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // serve serves h on a socket in a directory whose path alone exceeds sun_path.
@@ -92,7 +94,7 @@ func TestUnreachable(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), 200*time.Millisecond)
 			defer cancel()
 			_, err := NewClient(path).Status(ctx)
-			if !errors.Is(err, ErrUnreachable) {
+			if !errors.Is(err, problem.ErrAgentUnreachable) {
 				t.Errorf("got %v", err)
 			}
 			if !strings.Contains(err.Error(), path) {
@@ -103,7 +105,7 @@ func TestUnreachable(t *testing.T) {
 	t.Run("given up by the caller", func(t *testing.T) {
 		ctx, cancel := context.WithCancel(t.Context())
 		c := NewClientWithDialer(func(context.Context) (net.Conn, error) { cancel(); return nil, errors.New("no") })
-		if _, err := c.Status(ctx); errors.Is(err, ErrUnreachable) || !errors.Is(err, context.Canceled) {
+		if _, err := c.Status(ctx); errors.Is(err, problem.ErrAgentUnreachable) || !errors.Is(err, context.Canceled) {
 			t.Errorf("got %v", err)
 		}
 	})
@@ -120,11 +122,11 @@ func TestRefusal(t *testing.T) {
 	}))
 	c := NewClient(path)
 	_, err := c.PutSpec(t.Context(), &Spec{}, nil)
-	e, ok := errors.AsType[*Error](err)
+	e, ok := errors.AsType[*problem.Cause](err)
 	if !ok {
 		t.Fatalf("got %v", err)
 	}
-	want := &Error{What: "the spec is refused", Why: "ports.http is 0", Next: "Set it to 8500.", Field: "ports.http"}
+	want := &problem.Cause{What: "the spec is refused", Why: "ports.http is 0", Next: "Set it to 8500.", Field: "ports.http"}
 	if diff := cmp.Diff(want, e); diff != "" {
 		t.Error(diff)
 	}

@@ -8,10 +8,11 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // CheckConsulPorts returns an error if Consul's agent has one of the ports of the node in front of it.
-func CheckConsulPorts(a options.ConsulAgent, p Ports) *Error {
+func CheckConsulPorts(a options.ConsulAgent, p Ports) *problem.Cause {
 	for _, l := range [][2]string{{"http_address", a.HTTPAddress}, {"https_address", a.HTTPSAddress}, {"dns_address", a.DNSAddress}} {
 		address, err := netip.ParseAddrPort(l[1])
 		if err == nil && address.Port() != 0 && slices.Contains([]int{p.Server, p.HTTP, p.HTTPS, p.DNS}, int(address.Port())) {

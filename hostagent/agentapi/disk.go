@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Disk is a disk that the agent finds among the node's devices, formats if it is blank, and mounts. A disk that is not
@@ -66,9 +67,9 @@ var FileSystems = []string{"ext4", "xfs"}
 const minFileSystem = 300 << 20
 
 // checkDisks validates the disks of the stores and the side disk.
-func (s *Spec) checkDisks() *Error {
+func (s *Spec) checkDisks() *problem.Cause {
 	mounts := map[string]string{}
-	check := func(field, path, device string, d *Disk) *Error {
+	check := func(field, path, device string, d *Disk) *problem.Cause {
 		if d == nil {
 			return nil
 		}

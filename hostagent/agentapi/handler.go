@@ -11,6 +11,7 @@ import (
 	"io"
 	"net/http"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -106,7 +107,7 @@ func Handler(b Backend) http.Handler {
 	}
 	mux.HandleFunc("/", func(w http.ResponseWriter, r *http.Request) {
 		w.WriteHeader(http.StatusNotFound)
-		write(w, &Error{What: fmt.Sprintf("%s %s is not part of the agent's API", r.Method, r.URL.Path),
+		write(w, &problem.Cause{What: fmt.Sprintf("%s %s is not part of the agent's API", r.Method, r.URL.Path),
 			Next: "Use the holdfast binary and the provider from the same release."})
 	})
 	return mux
@@ -121,7 +122,7 @@ func dryRun(r *http.Request) (bool, error) {
 	case "0", "false":
 		return false, nil
 	default: // never apply a change because of a mistyped value
-		return false, &Error{What: "the request is refused", Why: fmt.Sprintf("dry_run = %q: unknown value", v), Next: "Use dry_run=1 or omit it.", Field: "dry_run"}
+		return false, &problem.Cause{What: "the request is refused", Why: fmt.Sprintf("dry_run = %q: unknown value", v), Next: "Use dry_run=1 or omit it.", Field: "dry_run"}
 	}
 }
 
@@ -179,7 +180,7 @@ func decode[T any](r io.Reader, noun string) (*T, error) {
 	if err == nil {
 		return v, nil
 	}
-	e := &Error{What: noun + " is refused", Why: err.Error(), Next: "Use the holdfast binary and the provider from the same release."}
+	e := &problem.Cause{What: noun + " is refused", Why: err.Error(), Next: "Use the holdfast binary and the provider from the same release."}
 	if noun == aSpec {
 		e.Next = "Compare it with the spec that GET /v1/status shows."
 	}
@@ -198,15 +199,15 @@ func answer(w http.ResponseWriter, v any, err error) {
 		write(w, v)
 		return
 	}
-	e, ok := errors.AsType[*Error](err)
+	e, ok := errors.AsType[*problem.Cause](err)
 	code := http.StatusUnprocessableEntity
 	if !ok {
 		code = http.StatusInternalServerError
-		e = &Error{What: "the agent failed", Why: err.Error(), Next: "See the agent's log."}
+		e = &problem.Cause{What: "the agent failed", Why: err.Error(), Next: "See the agent's log."}
 	}
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(code)
-	write(w, &Error{What: e.What, Why: e.Problem().Why, Next: e.Next, Field: e.Field, DiskAbsent: e.DiskAbsent})
+	write(w, &problem.Cause{What: e.What, Why: e.Problem().Why, Next: e.Next, Field: e.Field, DiskAbsent: e.DiskAbsent})
 }
 
 func write(w io.Writer, v any) {

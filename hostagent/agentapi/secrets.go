@@ -9,6 +9,7 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // GossipKeySecret is the name of the gossip key in Secrets. Unlike other secrets, the agent stores it, because the
@@ -21,9 +22,9 @@ const DNSTokenSecret = "holdfast:dns_token"
 var tokenRE = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 
 // CheckDNSToken returns an error unless token and version are both empty or both valid. The error does not contain the token.
-func CheckDNSToken(token, version string) *Error {
-	refuse := func(field, why, next string) *Error {
-		return &Error{What: options.RefusedSpec, Why: why, Next: next, Field: field}
+func CheckDNSToken(token, version string) *problem.Cause {
+	refuse := func(field, why, next string) *problem.Cause {
+		return &problem.Cause{What: options.RefusedSpec, Why: why, Next: next, Field: field}
 	}
 	switch {
 	case token == "" && version == "":
@@ -38,9 +39,9 @@ func CheckDNSToken(token, version string) *Error {
 }
 
 // CheckGossipKey returns an error unless key and version are both empty or both valid. The error does not contain the key.
-func CheckGossipKey(key, version string) *Error {
-	refuse := func(field, why, next string) *Error {
-		return &Error{What: options.RefusedSpec, Why: why, Next: next, Field: field}
+func CheckGossipKey(key, version string) *problem.Cause {
+	refuse := func(field, why, next string) *problem.Cause {
+		return &problem.Cause{What: options.RefusedSpec, Why: why, Next: next, Field: field}
 	}
 	b, err := base64.StdEncoding.DecodeString(key)
 	switch {

@@ -9,11 +9,12 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // This file has the rules that relate the engine's options to the rest of a spec.
 
-func (s *Spec) checkOptions() *Error {
+func (s *Spec) checkOptions() *problem.Cause {
 	if all := s.Problems(); len(all) > 0 {
 		return all[0]
 	}
@@ -21,7 +22,7 @@ func (s *Spec) checkOptions() *Error {
 }
 
 // CheckDNSPort returns an error for an invalid ports.dns. Zero disables DNS.
-func CheckDNSPort(p Ports) *Error {
+func CheckDNSPort(p Ports) *problem.Cause {
 	switch {
 	case p.DNS == 0:
 	case p.DNS < 1024 || p.DNS > 65535:
@@ -34,7 +35,7 @@ func CheckDNSPort(p Ports) *Error {
 
 // CheckBalancerPorts returns an error if a load balancer conflicts with the other listeners of a node. secured means
 // that the node has TLS.
-func CheckBalancerPorts(lb options.LoadBalancer, p Ports, secured bool) *Error {
+func CheckBalancerPorts(lb options.LoadBalancer, p Ports, secured bool) *problem.Cause {
 	switch {
 	case lb.HealthPort != 0 && slices.Contains([]int{p.Server, p.HTTP, p.HTTPS, p.DNS}, lb.HealthPort):
 		return bad("load_balancer.health_port", lb.HealthPort, "the port of another listener", "Give each listener its own port, such as 8502.")
@@ -46,7 +47,7 @@ func CheckBalancerPorts(lb options.LoadBalancer, p Ports, secured bool) *Error {
 
 // checkBalancer runs CheckBalancerPorts, and also refuses a load balancer address that belongs to a server, because
 // each backend routes the load balancer's address to itself.
-func (s *Spec) checkBalancer() *Error {
+func (s *Spec) checkBalancer() *problem.Cause {
 	for _, server := range s.Servers {
 		if host, _, _ := net.SplitHostPort(server.Address); host == s.LoadBalancer.Address && host != "" {
 			return bad("load_balancer.address", host, "the address of node "+server.Name, "Reserve a separate address for the load balancer.")
@@ -55,7 +56,7 @@ func (s *Spec) checkBalancer() *Error {
 	return CheckBalancerPorts(s.LoadBalancer, s.Ports, s.TLS != nil)
 }
 
-func (s *Spec) checkAutoEncrypt() *Error {
+func (s *Spec) checkAutoEncrypt() *problem.Cause {
 	if s.AutoEncrypt.Allowed() && (s.TLS == nil || s.TLS.ExternalCA != "") {
 		return bad("auto_encrypt.allow_tls", "true", "servers can issue certificates only with the cluster's own CA", "Enable tls without an external CA, or omit auto_encrypt.")
 	}

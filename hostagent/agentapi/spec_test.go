@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 func goodSpec() *Spec {
@@ -93,7 +94,7 @@ func TestValidate(t *testing.T) {
 	} {
 		s := goodSpec()
 		tc.edit(s)
-		e, ok := errors.AsType[*Error](s.Validate())
+		e, ok := errors.AsType[*problem.Cause](s.Validate())
 		if !ok {
 			t.Errorf("%s: accepted", tc.field)
 			continue
@@ -212,7 +213,7 @@ func TestRefusedBodies(t *testing.T) {
 	} {
 		w := httptest.NewRecorder()
 		Handler(struct{ Backend }{}).ServeHTTP(w, httptest.NewRequest(tc.method, tc.path, strings.NewReader(tc.body)))
-		var e Error
+		var e problem.Cause
 		if err := json.Unmarshal(w.Body.Bytes(), &e); err != nil || w.Code != http.StatusUnprocessableEntity || e.What != tc.what || !strings.Contains(e.Why, tc.why) {
 			t.Errorf("%s %s: %d %+v, %v", tc.method, tc.path, w.Code, e, err)
 		}

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/bytesize"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // SpecVersion is the version of the spec's format that this package knows.
@@ -83,7 +84,7 @@ func (s *Spec) Validate() error {
 // ValidateSecured is like Validate, but for an engine that has certificates and may therefore bind addresses other than
 // loopback.
 func (s *Spec) ValidateSecured() error {
-	for _, check := range []func(*Spec) *Error{
+	for _, check := range []func(*Spec) *problem.Cause{
 		(*Spec).checkIdentity, (*Spec).checkAddresses, (*Spec).checkHosts, (*Spec).checkServers, (*Spec).checkStores, (*Spec).checkDisks, (*Spec).checkLog, (*Spec).checkFailover, (*Spec).checkBackup,
 		(*Spec).checkOptions,
 		(*Spec).checkAutoEncrypt,
@@ -95,11 +96,11 @@ func (s *Spec) ValidateSecured() error {
 	return nil
 }
 
-func bad(field string, value any, why, next string) *Error {
-	return &Error{What: options.RefusedSpec, Why: fmt.Sprintf("%s = %q: %s", field, fmt.Sprint(value), why), Next: next, Field: field}
+func bad(field string, value any, why, next string) *problem.Cause {
+	return &problem.Cause{What: options.RefusedSpec, Why: fmt.Sprintf("%s = %q: %s", field, fmt.Sprint(value), why), Next: next, Field: field}
 }
 
-func (s *Spec) checkIdentity() *Error {
+func (s *Spec) checkIdentity() *problem.Cause {
 	const nameRule = "Use up to 63 letters, digits and dashes, with a letter or digit at both ends."
 	switch {
 	case s.Version != SpecVersion:
@@ -117,7 +118,7 @@ func (s *Spec) checkIdentity() *Error {
 }
 
 // checkLoopback requires a loopback bind address. It leaves malformed addresses to checkAddresses.
-func (s *Spec) checkLoopback() *Error {
+func (s *Spec) checkLoopback() *problem.Cause {
 	if ip, err := netip.ParseAddr(s.BindAddress); err == nil && !ip.IsLoopback() {
 		return bad("bind_address", s.BindAddress, "not a loopback address, and TLS is not enabled",
 			"Use an address in 127.0.0.0/8, or enable TLS: tls = {}.")
@@ -125,7 +126,7 @@ func (s *Spec) checkLoopback() *Error {
 	return nil
 }
 
-func (s *Spec) checkAddresses() *Error {
+func (s *Spec) checkAddresses() *problem.Cause {
 	if _, err := netip.ParseAddr(s.BindAddress); err != nil {
 		return bad("bind_address", s.BindAddress, "not an IP address", "Specify an address of this node without a port, such as 127.0.0.1.")
 	}
@@ -160,7 +161,7 @@ func CheckHTTPHost(host string) error {
 	return options.CheckHost(host)
 }
 
-func (s *Spec) checkHosts() *Error {
+func (s *Spec) checkHosts() *problem.Cause {
 	for _, h := range s.HTTPHosts {
 		if err := CheckHTTPHost(h); err != nil {
 			return bad("http_hosts", h, err.Error(), "Specify the name that clients use, without scheme or port, such as kv.example.com.")
@@ -177,9 +178,9 @@ func (s *Spec) checkHosts() *Error {
 	return nil
 }
 
-func (s *Spec) checkServers() *Error {
+func (s *Spec) checkServers() *problem.Cause {
 	names, addresses := map[string]bool{}, map[string]string{}
-	check := func(list string, i int, name, address string) *Error {
+	check := func(list string, i int, name, address string) *problem.Cause {
 		field := fmt.Sprintf("%s.%d", list, i)
 		if err := nodename.Check(name); err != nil {
 			return bad(field+".name", name, err.Error(), "Use the server's node name.")
@@ -236,7 +237,7 @@ func serverNames(servers []Server) []string {
 	return names
 }
 
-func (s *Spec) checkStores() *Error {
+func (s *Spec) checkStores() *problem.Cause {
 	if s.IsClient() {
 		if len(s.Stores) > 0 || s.SideDisk != nil {
 			return bad("clients."+s.Node, s.Node, "it has disks, but a client node stores no data", "Omit stores and side_disk, or list the node in servers.")
@@ -248,7 +249,7 @@ func (s *Spec) checkStores() *Error {
 	}
 	type dir struct{ field, path string }
 	var dirs []dir
-	check := func(field, path, device string) *Error {
+	check := func(field, path, device string) *problem.Cause {
 		if !options.IsCleanPath(path) {
 			return bad(field+".path", path, "not a clean absolute path", "Use an absolute path without . or .. elements or a trailing slash.")
 		}
@@ -289,7 +290,7 @@ func (s *Spec) checkStores() *Error {
 // within reports whether path lies inside dir.
 func within(path, dir string) bool { return strings.HasPrefix(path, dir+"/") }
 
-func (s *Spec) checkLog() *Error {
+func (s *Spec) checkLog() *problem.Cause {
 	if e := s.RaftLogStore.Validate(); e != nil {
 		return bad(e.Field, e.Value, e.Why, e.Next)
 	}
@@ -299,7 +300,7 @@ func (s *Spec) checkLog() *Error {
 	return s.checkBuffering()
 }
 
-func (s *Spec) checkBuffering() *Error {
+func (s *Spec) checkBuffering() *problem.Cause {
 	b := s.Log.Buffering
 	if b == nil {
 		return nil
@@ -322,7 +323,7 @@ func (s *Spec) checkBuffering() *Error {
 	return nil
 }
 
-func (s *Spec) checkBackup() *Error {
+func (s *Spec) checkBackup() *problem.Cause {
 	if s.Backup == nil {
 		return nil
 	}
@@ -332,7 +333,7 @@ func (s *Spec) checkBackup() *Error {
 	return nil
 }
 
-func (s *Spec) checkFailover() *Error {
+func (s *Spec) checkFailover() *problem.Cause {
 	f := s.WALFailover
 	if e := options.CheckFailover(f.Mode, len(s.Stores), s.SideDisk != nil); e != nil {
 		return bad(e.Field, e.Value, e.Why, e.Next)
@@ -351,6 +352,6 @@ func (s *Spec) checkFailover() *Error {
 	return nil
 }
 
-func oneOf(field, value string, choices []string) *Error {
+func oneOf(field, value string, choices []string) *problem.Cause {
 	return bad(field, value, "unknown value", "Use one of "+strings.Join(choices, ", ")+".")
 }

@@ -21,6 +21,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // agentBound is the timeout for requests to an agent.
@@ -79,14 +80,14 @@ func Find(ctx context.Context, dir string) (*Cluster, error) {
 		return nil, err
 	}
 	if rec.Mode == modePlain {
-		return nil, &agentapi.Error{
+		return nil, &problem.Cause{
 			What: "no disk of cluster " + rec.Name + " can be stalled",
 			Why:  "it was created without root: its nodes use plain directories in " + full + ", and share one disk with everything else on this machine",
 			Next: "Recreate it with separate disks: destroy it, and apply its configuration as root. For the cluster of the quick start, run `make stop` and `sudo make run`. Then run the drill as root.",
 		}
 	}
 	if os.Getuid() != 0 {
-		return nil, &agentapi.Error{What: "the drill cannot start", Why: "root is required to freeze a file system, and to access the agents of a cluster that root created", Next: "Run it again with sudo."}
+		return nil, &problem.Cause{What: "the drill cannot start", Why: "root is required to freeze a file system, and to access the agents of a cluster that root created", Next: "Run it again with sudo."}
 	}
 	sockets, err := filepath.Glob(filepath.Join(quote(full), "nodes", "*", "agent.sock"))
 	if err != nil {
@@ -100,7 +101,7 @@ func Find(ctx context.Context, dir string) (*Cluster, error) {
 	}
 	wg.Wait()
 	if err := errors.Join(errs...); err != nil || len(c.Nodes) == 0 {
-		return nil, &agentapi.Error{
+		return nil, &problem.Cause{
 			What: "cluster " + rec.Name + " in " + full + " is incomplete",
 			Why:  cmp.Or(err, errors.New("no agent socket was found there")).Error(),
 			Next: "A drill requires all nodes to be healthy: apply again (`make apply`), and see `holdfast status`.",
@@ -114,7 +115,7 @@ func Find(ctx context.Context, dir string) (*Cluster, error) {
 
 func readRecord(dir string) (full string, rec record, err error) {
 	none := func(err error) error {
-		return &agentapi.Error{
+		return &problem.Cause{
 			What: "no local cluster exists in " + dir, Why: err.Error(),
 			Next: "Specify its directory with -directory: local.directory of its holdfast_cluster. `make run` creates one in examples/local/.holdfast.",
 		}
@@ -257,7 +258,7 @@ func (c *Cluster) Choose(node, disk string) (Node, []Disk, error) {
 			for _, d := range n.Disks {
 				names = append(names, d.Name)
 			}
-			return Node{}, nil, &agentapi.Error{What: fmt.Sprintf("-disk %s", disk), Why: fmt.Sprintf("node %s has no disk %s; it has %v", n.Name, w, names), Next: "Specify one of them, data or both."}
+			return Node{}, nil, &problem.Cause{What: fmt.Sprintf("-disk %s", disk), Why: fmt.Sprintf("node %s has no disk %s; it has %v", n.Name, w, names), Next: "Specify one of them, data or both."}
 		}
 		disks = append(disks, n.Disks[i])
 	}
@@ -314,9 +315,9 @@ func (c *Cluster) node(want string) (Node, error) {
 	}
 	switch {
 	case want != "leader" && want != "follower":
-		return Node{}, &agentapi.Error{What: "-node " + want, Why: fmt.Sprintf("cluster %s has no such server; it has %v", c.Name, c.names()), Next: "Specify one of them, leader, follower or all."}
+		return Node{}, &problem.Cause{What: "-node " + want, Why: fmt.Sprintf("cluster %s has no such server; it has %v", c.Name, c.names()), Next: "Specify one of them, leader, follower or all."}
 	case leader < 0:
-		return Node{}, &agentapi.Error{What: "-node " + want, Why: "cluster " + c.Name + " currently has no leader", Next: "See `holdfast status`, and run the drill when it has a leader."}
+		return Node{}, &problem.Cause{What: "-node " + want, Why: "cluster " + c.Name + " currently has no leader", Next: "See `holdfast status`, and run the drill when it has a leader."}
 	case want == "leader":
 		return c.Nodes[leader], nil
 	}
@@ -325,7 +326,7 @@ func (c *Cluster) node(want string) (Node, error) {
 			return n, nil
 		}
 	}
-	return Node{}, &agentapi.Error{What: "-node follower", Why: "cluster " + c.Name + " has only one server", Next: "Use -node leader."}
+	return Node{}, &problem.Cause{What: "-node follower", Why: "cluster " + c.Name + " has only one server", Next: "Use -node leader."}
 }
 
 func (c *Cluster) names() (names []string) {

@@ -17,8 +17,8 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // ErrUnsafe is returned for a disk that a drill must not freeze. Nothing has been changed.
@@ -156,7 +156,7 @@ func openDisk(c *Cluster, n Node, d Disk) (*os.File, error) {
 		}
 	}
 	if err != nil {
-		return nil, &agentapi.Error{
+		return nil, &problem.Cause{
 			What: fmt.Sprintf("disk %s of node %s cannot be stalled", d.Name, n.Name), Why: err.Error(),
 			Next: "Nothing was changed. A drill only stalls disks that `make run`, or holdfast_cluster on the local platform, created as root.",
 		}

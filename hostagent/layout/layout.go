@@ -15,8 +15,8 @@ import (
 	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
@@ -106,10 +106,10 @@ func deviceNumber(path string) (string, error) {
 	return fmt.Sprintf("%d:%d", unix.Major(st.Rdev), unix.Minor(st.Rdev)), nil
 }
 
-// Decide compares the desired state with the observed state. A refusal is an *agentapi.Error.
+// Decide compares the desired state with the observed state. A refusal is an *problem.Cause.
 func Decide(w Want, f Found) (Step, error) {
 	refuse := func(field, why, next string) (Step, error) {
-		return Use, &agentapi.Error{What: "the directory " + w.Path + " is refused", Why: why, Next: next, Field: w.Field + "." + field}
+		return Use, &problem.Cause{What: "the directory " + w.Path + " is refused", Why: why, Next: next, Field: w.Field + "." + field}
 	}
 	if w.Device != "" {
 		if f.DeviceErr != nil {
@@ -163,7 +163,7 @@ func matches(w Want, got store.Identity) error {
 		{"store id", got.StoreID, id},
 	} {
 		if f.want != "" && f.got != f.want {
-			return &agentapi.Error{
+			return &problem.Cause{
 				What:  "the directory " + w.Path + " is refused",
 				Why:   fmt.Sprintf("the store has %s %q, but this node has %q", f.name, f.got, f.want),
 				Next:  "Specify an empty directory, or this store's own. This step changed nothing.",

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
@@ -66,7 +67,7 @@ func TestDecide(t *testing.T) {
 				}
 				return
 			}
-			e, ok := errors.AsType[*agentapi.Error](err)
+			e, ok := errors.AsType[*problem.Cause](err)
 			if !ok || !strings.Contains(e.Why, tc.says) || e.Next == "" || !strings.HasPrefix(e.Field, tc.w.Field) {
 				t.Errorf("got %v", err)
 			}

@@ -13,9 +13,10 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
-// FromSpec converts the steps of a spec and fills in the secrets that are known. The error is an *agentapi.Error.
+// FromSpec converts the steps of a spec and fills in the secrets that are known. The error is an *problem.Cause.
 func FromSpec(steps []agentapi.Step, secrets agentapi.Secrets) ([]Step, error) {
 	all := []Step{}
 	for i, s := range steps {
@@ -44,13 +45,13 @@ func FromSpec(steps []agentapi.Step, secrets agentapi.Secrets) ([]Step, error) {
 type parser struct {
 	at      string
 	secrets agentapi.Secrets
-	err     *agentapi.Error
+	err     *problem.Cause
 }
 
 func (p *parser) bad(field, value, why, next string) {
 	if p.err == nil {
 		field = p.at + "." + field
-		p.err = &agentapi.Error{What: "the provisioning steps are refused", Why: fmt.Sprintf("%s = %q: %s", field, value, why), Next: next, Field: field}
+		p.err = &problem.Cause{What: "the provisioning steps are refused", Why: fmt.Sprintf("%s = %q: %s", field, value, why), Next: next, Field: field}
 	}
 }
 

@@ -16,7 +16,7 @@ import (
 	"time"
 	"unicode/utf8"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -196,7 +196,7 @@ var (
 	userRE = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,31}$`)
 )
 
-// Validate reports the first invalid field. It checks only the steps, not the host. The error is an *agentapi.Error.
+// Validate reports the first invalid field. It checks only the steps, not the host. The error is an *problem.Cause.
 func Validate(steps []Step) error {
 	seen := map[string]bool{}
 	for i := range steps {
@@ -215,11 +215,11 @@ func Validate(steps []Step) error {
 	return nil
 }
 
-func bad(field string, value any, why, next string) *agentapi.Error {
-	return &agentapi.Error{What: "the provisioning steps are refused", Why: fmt.Sprintf("%s = %q: %s", field, fmt.Sprint(value), why), Next: next, Field: field}
+func bad(field string, value any, why, next string) *problem.Cause {
+	return &problem.Cause{What: "the provisioning steps are refused", Why: fmt.Sprintf("%s = %q: %s", field, fmt.Sprint(value), why), Next: next, Field: field}
 }
 
-func (s *Step) check(at string) *agentapi.Error {
+func (s *Step) check(at string) *problem.Cause {
 	switch {
 	case s.PauseBefore < 0:
 		return bad(at+".pause_before", s.PauseBefore, "negative", "Use a duration such as 10s, or omit it.")
@@ -239,7 +239,7 @@ func (s *Step) check(at string) *agentapi.Error {
 	return s.Shell.check(at + ".shell")
 }
 
-func (f *File) check(at string) *agentapi.Error {
+func (f *File) check(at string) *problem.Cause {
 	if !cleanPath(f.Path) {
 		return bad(at+".path", f.Path, "not a clean absolute path", "Use an absolute path without . or .. elements or a trailing slash.")
 	}
@@ -273,7 +273,7 @@ func cleanPath(p string) bool {
 	return filepath.IsAbs(p) && filepath.Clean(p) == p && p != "/" && !strings.ContainsRune(p, 0)
 }
 
-func (sh *Shell) check(at string) *agentapi.Error {
+func (sh *Shell) check(at string) *problem.Cause {
 	if (len(sh.Inline) == 0) == (sh.Script == "") {
 		return bad(at+".inline", "…", "exactly one of inline and script is required", "Specify one of them.")
 	}

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 var cluster = agentapi.Cluster{Name: "orders", ID: "5f1d3c52-0000-4000-8000-000000000001"}
@@ -87,7 +88,7 @@ func (n *modelNode) call(ctx context.Context, do func() error) error {
 		return ctx.Err()
 	}
 	if n.silent {
-		return fmt.Errorf("%w: no route", agentapi.ErrUnreachable)
+		return fmt.Errorf("%w: no route", problem.ErrAgentUnreachable)
 	}
 	err := do()
 	m.checkTrust(n.name)

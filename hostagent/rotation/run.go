@@ -14,12 +14,13 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
 // Agent is the part of an agent's API that a rotation uses. *agentapi.Client implements it. Calls to an unresponsive
-// agent return agentapi.ErrUnreachable.
+// agent return problem.ErrAgentUnreachable.
 type Agent interface {
 	PKI(ctx context.Context) (agentapi.PKI, error)
 	MakeCA(ctx context.Context, ca agentapi.NewCA) (agentapi.PKI, error)
@@ -100,7 +101,7 @@ func Ask(ctx context.Context, nodes map[string]Agent) (said map[string]agentapi.
 	said = map[string]agentapi.PKI{}
 	for i, n := range names {
 		switch {
-		case errors.Is(errs[i], agentapi.ErrUnreachable):
+		case errors.Is(errs[i], problem.ErrAgentUnreachable):
 			silent = append(silent, n)
 		case errs[i] != nil:
 			err = errors.Join(err, fmt.Errorf("%s: %w", n, errs[i]))

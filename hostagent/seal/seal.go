@@ -18,7 +18,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // own lists the patterns, relative to the root, of files that a machine regenerates.
@@ -52,7 +52,7 @@ func Seal(root string, homes []string) ([]string, error) {
 	defer func() { _ = at.Close() }() // only used for path resolution
 	for _, name := range nodes {
 		if _, err := at.Lstat(name); err == nil {
-			return nil, &agentapi.Error{What: "the machine was not sealed", Why: fmt.Sprintf("%v: /%s exists", errNode, name),
+			return nil, &problem.Cause{What: "the machine was not sealed", Why: fmt.Sprintf("%v: /%s exists", errNode, name),
 				Next: "Create images from machines that have never been nodes; holdfast agent remove removes a node."}
 		} else if !errors.Is(err, fs.ErrNotExist) {
 			return nil, fmt.Errorf("checking that the machine is not a node: %w", err)

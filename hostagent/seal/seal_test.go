@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // machine creates a root directory with the named files.
@@ -91,7 +91,7 @@ func TestSealNode(t *testing.T) {
 		root := machine(t, name, "etc/machine-id", "etc/ssh/ssh_host_ed25519_key")
 		before := files(t, root)
 		removed, err := Seal(root, nil)
-		if e, ok := errors.AsType[*agentapi.Error](err); !ok || e.Next == "" || len(removed) > 0 {
+		if e, ok := errors.AsType[*problem.Cause](err); !ok || e.Next == "" || len(removed) > 0 {
 			t.Errorf("%s: %v, %v", name, removed, err)
 		}
 		if diff := cmp.Diff(before, files(t, root)); diff != "" {

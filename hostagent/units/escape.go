@@ -10,7 +10,7 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // maxUnitName is systemd's UNIT_NAME_MAX.
@@ -90,5 +90,5 @@ func checkPath(field, p string) error {
 }
 
 func bad(field string, value any, why, next string) error {
-	return &agentapi.Error{What: "the host's units are refused", Why: fmt.Sprintf("%s = %q: %s", field, fmt.Sprint(value), why), Next: next, Field: field}
+	return &problem.Cause{What: "the host's units are refused", Why: fmt.Sprintf("%s = %q: %s", field, fmt.Sprint(value), why), Next: next, Field: field}
 }

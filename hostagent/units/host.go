@@ -280,7 +280,7 @@ func (d namedDisk) validate() error {
 }
 
 // MakeAgent returns the partial set that an agent needs before it has a spec: its unit and the engine's user. It uses
-// only Node, Binary, Dir, User, AgentLog and Systemd. An error is an *agentapi.Error.
+// only Node, Binary, Dir, User, AgentLog and Systemd. An error is an *problem.Cause.
 func MakeAgent(h Host) (Set, error) {
 	h = h.withDefaults()
 	if err := h.validateSelf(); err != nil {
@@ -304,7 +304,7 @@ func MakeUser(h Host) Set {
 	}
 }
 
-// Make generates the files and units of a host. An error is an *agentapi.Error.
+// Make generates the files and units of a host. An error is an *problem.Cause.
 func Make(h Host) (Set, error) {
 	h = h.withDefaults()
 	if err := h.validate(); err != nil {

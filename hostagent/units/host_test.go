@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 var update = flag.Bool("update", false, "rewrite golden files")
@@ -176,7 +177,7 @@ func TestRefused(t *testing.T) {
 			h := Host{Node: "a", Stores: []Disk{{Path: "/srv/a"}}, Systemd: 252}
 			tc.edit(&h)
 			_, err := Make(h)
-			if e, ok := errors.AsType[*agentapi.Error](err); !ok || e.Field != tc.field {
+			if e, ok := errors.AsType[*problem.Cause](err); !ok || e.Field != tc.field {
 				t.Errorf("got %v, want a refusal of %s", err, tc.field)
 			}
 		})

@@ -25,7 +25,7 @@ func RemoveMount(ctx context.Context, sys System, path string) error {
 }
 
 // MakeMount returns the partial set with one disk's mount unit, identical to the unit that Make generates. An error is
-// an *agentapi.Error.
+// an *problem.Cause.
 func MakeMount(field string, d Disk) (Set, error) {
 	if err := (namedDisk{d, field}).validate(); err != nil {
 		return Set{}, err

@@ -11,8 +11,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/observer"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // State is what is observed on a host.
@@ -83,7 +83,7 @@ const sysctlProgram = "/lib/systemd/systemd-sysctl"
 const journaldUnit = "systemd-journald.service"
 
 // MakePlan returns the ordered actions that bring a host from the observed state to the set, or none if it already
-// matches. It returns an *agentapi.Error if a foreign file occupies one of the set's paths. A necessary restart is
+// matches. It returns an *problem.Cause if a foreign file occupies one of the set's paths. A necessary restart is
 // reported in every plan until it happens.
 func MakePlan(set Set, is State) ([]Action, error) {
 	p := &planner{is: is, wanted: map[string]bool{}, why: map[string]string{}}
@@ -130,7 +130,7 @@ func (p *planner) file(f File) error {
 	case there && old.Text == f.Text:
 		return nil
 	case there && !ours(old.Text):
-		return &agentapi.Error{What: "the file " + f.Path + " is refused", Why: "it exists, but holdfast did not write it",
+		return &problem.Cause{What: "the file " + f.Path + " is refused", Why: "it exists, but holdfast did not write it",
 			Next: "Inspect it, and move it elsewhere or convert it to a drop-in in " + f.Path + ".d. This step changed nothing.", Field: f.Path}
 	case there && f.Path == observerKeysPath:
 		p.why[f.Path] = "its keys or their restrictions differ"

@@ -18,7 +18,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // fake is an in-memory host with a simulated systemd. It records each action and reflects it in its state.
@@ -387,7 +387,7 @@ func TestForeign(t *testing.T) {
 		t.Fatal(err)
 	}
 	_, err = MakePlan(set, State{Files: map[string]Installed{unitDir + EngineUnit: {Text: "[Service]\nExecStart=/mine\n"}}})
-	if e, ok := errors.AsType[*agentapi.Error](err); !ok || !strings.Contains(e.Why, "did not write it") {
+	if e, ok := errors.AsType[*problem.Cause](err); !ok || !strings.Contains(e.Why, "did not write it") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
@@ -165,7 +165,7 @@ func (a *Approval) prompt(question, answer string) error {
 	fmt.Fprintf(a.env.Stderr, "\n%s Only %q is accepted to confirm: ", printable.Line(question), answer)
 	line, err := bufio.NewReader(a.env.Stdin).ReadString('\n')
 	if strings.TrimSpace(line) != answer {
-		return &agentapi.Error{What: "nothing was changed", Why: "the confirmation did not match", Next: "Run the command again to retry.", Err: err}
+		return &problem.Cause{What: "nothing was changed", Why: "the confirmation did not match", Next: "Run the command again to retry.", Err: err}
 	}
 	return nil
 }

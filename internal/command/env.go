@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
@@ -88,7 +89,7 @@ type Document struct {
 }
 
 // ReadDocument decodes a JSON file into v. The name "-" means standard input. Invalid content is reported as an
-// agentapi.Error, whose summary and remedy are the parameters what and next.
+// problem.Cause, whose summary and remedy are the parameters what and next.
 func ReadDocument(env *Env, file string, v any, what, next string) (d Document, err error) {
 	if d.Name = file; file == "-" {
 		d.Name = stdinName
@@ -103,7 +104,7 @@ func ReadDocument(env *Env, file string, v any, what, next string) (d Document, 
 	if err == nil {
 		return d, nil
 	}
-	refused := &agentapi.Error{What: what, Why: textfile.In(d.Name, err).Error(), Next: next}
+	refused := &problem.Cause{What: what, Why: textfile.In(d.Name, err).Error(), Next: next}
 	if e, ok := errors.AsType[*textfile.Error](err); ok {
 		refused.Field = e.Field
 	}
@@ -113,7 +114,7 @@ func ReadDocument(env *Env, file string, v any, what, next string) (d Document, 
 // Locate adds the file name, line and column to an error about one of the document's fields. Other errors are returned
 // unchanged.
 func (d Document) Locate(err error) error {
-	e, ok := errors.AsType[*agentapi.Error](err)
+	e, ok := errors.AsType[*problem.Cause](err)
 	if !ok || e.Field == "" {
 		return err
 	}

@@ -10,7 +10,6 @@ import (
 	"net"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
@@ -110,7 +109,7 @@ func advice(err error) string {
 		return next
 	case errors.Is(err, api.ErrOutcomeUnknown):
 		return "Read the key before you write it again."
-	case errors.Is(err, agentapi.ErrUnreachable):
+	case errors.Is(err, problem.ErrAgentUnreachable):
 		return "Start one with `holdfast agent -dir DIR`, or specify the socket of a running agent; `-help` shows the flag."
 	case errors.Is(err, api.ErrACLDisabled):
 		return "Enable ACLs with `holdfast acl enable`."
@@ -127,5 +126,5 @@ func (c ExitCode) Error() string { return fmt.Sprintf("exit status %d", int(c)) 
 
 // Refuse returns the error of a command that stopped before it changed anything.
 func Refuse(why, next string) error {
-	return &agentapi.Error{What: "nothing was changed", Why: why, Next: next}
+	return &problem.Cause{What: "nothing was changed", Why: why, Next: next}
 }

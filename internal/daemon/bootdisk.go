@@ -10,10 +10,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/memlock"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/resident"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
@@ -44,5 +44,5 @@ func newLogStallPolicy(getenv func(string) string) *logStallPolicy {
 
 func (p *logStallPolicy) tolerate() bool {
 	n := p.server.Load()
-	return !p.explicit && (n == nil || n.Settings().Settings[kv.SettingMaxSyncExit] != kv.ExitAlways)
+	return !p.explicit && (n == nil || n.Settings().Settings[settings.MaxSyncExit] != settings.ExitAlways)
 }

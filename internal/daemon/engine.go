@@ -20,7 +20,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/memlimit"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/watcher"
@@ -28,6 +27,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/cpus"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/logs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
@@ -106,7 +106,7 @@ server that leaves becomes a non-voter if three other voters remain, and votes a
 // reports whether a secret is the machine's owner token, and may be nil.
 func runEngine(ctx context.Context, env *command.Env, owner func(secret string) bool, load func() (*engineconfig.Config, error)) error {
 	c, err := load()
-	if _, refused := errors.AsType[*agentapi.Error](err); refused {
+	if _, refused := errors.AsType[*problem.Cause](err); refused {
 		return command.ConfigError{Err: err}
 	}
 	if err != nil {
@@ -373,7 +373,7 @@ func (p *process) serve(ctx context.Context, c, listed *engineconfig.Config) err
 				p.tokens = &cfg.Restrictions.ACL
 				return cmp.Or[error](shutdown(n, signals), restartError{err})
 			case err != nil:
-				return &agentapi.Error{What: "the engine failed", Why: err.Error(), Next: "See the log above. It is safe to restart the engine once the cause is fixed."}
+				return &problem.Cause{What: "the engine failed", Why: err.Error(), Next: "See the log above. It is safe to restart the engine once the cause is fixed."}
 			}
 			return nil
 		case sig := <-signals:
@@ -394,7 +394,7 @@ func (p *process) serve(ctx context.Context, c, listed *engineconfig.Config) err
 		case err := <-p.stalled:
 			// Shut down gracefully here too. After a plain exit, a thread blocked on the disk would keep the sockets
 			// open.
-			e := &agentapi.Error{What: "the engine terminated itself", Why: err.Error(), Next: "Check the disk that holds the log file, or set HOLDFAST_LOG_MAX_SYNC_DURATION=0s to continue without it."}
+			e := &problem.Cause{What: "the engine terminated itself", Why: err.Error(), Next: "Check the disk that holds the log file, or set HOLDFAST_LOG_MAX_SYNC_DURATION=0s to continue without it."}
 			if err := stopNode(); err != nil {
 				e.Why += "; " + err.Error()
 			}

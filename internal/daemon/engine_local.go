@@ -13,9 +13,9 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/watcher"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // withWatches is a node and the watches of its configuration.
@@ -84,7 +84,7 @@ func dropInvalid(c *engineconfig.Config) (errs []error) {
 	d, scripts := &c.Definitions, scriptChecksOf(c)
 	if err := (node.Definitions{NodeMeta: c.NodeMeta}).Validate(scripts); err != nil {
 		c.NodeMeta = nil
-		errs = append(errs, &agentapi.Error{What: "the configuration is refused", Why: err.Error(), Next: "Correct node_meta.", Field: "node_meta"})
+		errs = append(errs, &problem.Cause{What: "the configuration is refused", Why: err.Error(), Next: "Correct node_meta.", Field: "node_meta"})
 	}
 	// A definition's validity depends on the definitions before it. Search for the shortest invalid prefix of the list,
 	// and drop its last definition.

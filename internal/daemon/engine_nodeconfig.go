@@ -22,7 +22,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/bytesize"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 func nodeConfig(c *engineconfig.Config, version string, log hclog.Logger) node.Config {
@@ -67,7 +69,7 @@ func nodeConfig(c *engineconfig.Config, version string, log hclog.Logger) node.C
 		n.HTTPSAddress = c.TLS.HTTPSAddress
 		n.Gossip.BacksCertificates = c.TLS.Rules.Peers.UnnamedClients // a new node of the profile consul
 	}
-	if c.SideDisk != nil && c.WALFailover.Mode == node.FailoverSideDisk {
+	if c.SideDisk != nil && c.WALFailover.Mode == options.SideDisk {
 		n.Failover.Path = c.SideDisk.Path
 	}
 	// A host agent does not pass on a side disk that is not in use, but every platform creates one.
@@ -102,9 +104,9 @@ func maxSyncDefault(env *command.Env) (time.Duration, error) {
 	if v == "" {
 		return 0, nil
 	}
-	d, err := kv.ParseSetting(kv.SettingMaxSyncDuration, v)
+	d, err := kv.ParseSetting(settings.MaxSyncDuration, v)
 	if err != nil {
-		return 0, &agentapi.Error{What: "an environment variable is invalid", Why: fmt.Sprintf("%s = %q: %v", maxSyncVariable, v, err),
+		return 0, &problem.Cause{What: "an environment variable is invalid", Why: fmt.Sprintf("%s = %q: %v", maxSyncVariable, v, err),
 			Next: "Set it to a duration such as 40s, or unset it.", Field: maxSyncVariable}
 	}
 	return d, nil
@@ -117,7 +119,7 @@ func datacenters(all []engineconfig.OtherDatacenter) (out []node.Datacenter, err
 		if d.CAFile != "" || d.CertFile != "" || d.KeyFile != "" {
 			b, err := pki.Scope{}.Load(pki.Paths{CA: d.CAFile, Cert: d.CertFile, Key: d.KeyFile}, pki.Identity{}, time.Now())
 			if err != nil {
-				return nil, &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("other_datacenters %q: %v", d.Name, err),
+				return nil, &problem.Cause{What: "the configuration is refused", Why: fmt.Sprintf("other_datacenters %q: %v", d.Name, err),
 					Next: "Set ca_file, cert_file and key_file to client credentials of that cluster: run holdfast cert create-client there.", Field: "other_datacenters"}
 			}
 			to.TLS = &tls.Config{MinVersion: tls.VersionTLS13, RootCAs: b.Pool(), Certificates: []tls.Certificate{b.Certificate()}}

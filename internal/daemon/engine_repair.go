@@ -14,8 +14,8 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // The backoff between the starts of an engine that has a corrupt file.
@@ -52,7 +52,7 @@ func startFailed(c *engineconfig.Config, err error) error {
 	case errors.Is(err, node.ErrRepairPending) && !hasAgent(c):
 		return restartError{err}
 	case errors.Is(err, node.ErrRepairPending):
-		return &agentapi.Error{What: "the engine cannot start yet", Why: err.Error(), Next: "The agent keeps restarting it."}
+		return &problem.Cause{What: "the engine cannot start yet", Why: err.Error(), Next: "The agent keeps restarting it."}
 	}
 	return cannotStart(err)
 }
@@ -74,7 +74,7 @@ func restartAfter(cause error, c *engineconfig.Config, n runningNode, signals <-
 	if program, err := os.Executable(); err == nil && !hasAgent(c) {
 		cause = errors.Join(cause, syscall.Exec(program, os.Args, os.Environ()))
 	}
-	return &agentapi.Error{What: "the engine failed", Why: cause.Error(), Next: "Its next start repairs the file."}
+	return &problem.Cause{What: "the engine failed", Why: cause.Error(), Next: "Its next start repairs the file."}
 }
 
 // hasAgent reports whether a host agent wrote the configuration, and so restarts the engine.

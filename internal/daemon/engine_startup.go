@@ -18,9 +18,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/datadir"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/sockerr"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
@@ -128,7 +128,7 @@ func assignStores(cfg *node.Config) error {
 
 // cannotStart wraps a startup error with the remedy for its cause.
 func cannotStart(err error) error {
-	e := &agentapi.Error{What: "the engine cannot start", Why: err.Error(), Next: "Fix the cause and restart the engine; no data was lost."}
+	e := &problem.Cause{What: "the engine cannot start", Why: err.Error(), Next: "Fix the cause and restart the engine; no data was lost."}
 	addr := "the address"
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Addr != nil {
 		addr = op.Addr.String()

@@ -17,10 +17,10 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/enroll"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
@@ -56,7 +56,7 @@ func tolerance(p profile.Profile) pki.Scope { return pki.Scope{Rules: profile.TL
 func withToken(f *engineconfig.File) (*engineconfig.Config, error) {
 	c, err := build(f)
 	if err == nil && c.TLS.Enrolls() && c.TLS.Enrollment.TokenFile == "" && c.TLS.Enrollment.Token == "" {
-		return nil, &agentapi.Error{What: "the configuration is refused", Why: "auto_encrypt.tls needs a token with the enroll permission",
+		return nil, &problem.Cause{What: "the configuration is refused", Why: "auto_encrypt.tls needs a token with the enroll permission",
 			Next: "Set auto_encrypt.token_file or acl.tokens.agent.", Field: "auto_encrypt.token_file"}
 	}
 	return c, err

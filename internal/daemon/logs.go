@@ -13,10 +13,10 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/logs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
@@ -133,7 +133,7 @@ func logMaxSync(env *command.Env, c *engineconfig.Config) (time.Duration, error)
 	}
 	d, err := time.ParseDuration(v)
 	if err != nil || d < 0 {
-		return 0, &agentapi.Error{What: "an environment variable is invalid", Why: fmt.Sprintf("%s = %q: not a duration", logMaxSyncVariable, v),
+		return 0, &problem.Cause{What: "an environment variable is invalid", Why: fmt.Sprintf("%s = %q: not a duration", logMaxSyncVariable, v),
 			Next: "Use a number and a unit, such as 20s or 40s; 0s disables the limit.", Field: logMaxSyncVariable}
 	}
 	return d, nil

@@ -6,9 +6,9 @@ package daemon
 import (
 	"runtime"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // systemsHelp ends the help of the commands that run an engine.
@@ -19,7 +19,7 @@ func checkSystem(system string, c *engineconfig.Config) error {
 	if system == "linux" || c.Client != nil || c.Defaults == engineconfig.DevDefaults && isAlone(c) {
 		return nil
 	}
-	return command.ConfigError{Err: &agentapi.Error{
+	return command.ConfigError{Err: &problem.Cause{
 		What: "the engine cannot start", Why: "a server that keeps data or has other servers requires Linux, and this is " + system,
 		Next: "Run a single `holdfast engine -dev` for development, set server = false for a client node, or run the server in a Linux container.",
 	}}

@@ -10,7 +10,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -88,9 +87,9 @@ func (d *draft) try(changes []Change) (*Source, *Config, error) {
 // resolve adds the change for an error, and reports whether the search can continue. Each addition is used once.
 func (d *draft) resolve(s *Source, err error) bool {
 	if u, ok := errors.AsType[*unenforcedError](err); ok { // an error of Config describes all such keys together
-		err = &agentapi.Error{Why: u.Error(), Next: u.Next + ".", Field: u.Key, Err: u}
+		err = &problem.Cause{Why: u.Error(), Next: u.Next + ".", Field: u.Key, Err: u}
 	}
-	e, ok := errors.AsType[*agentapi.Error](err)
+	e, ok := errors.AsType[*problem.Cause](err)
 	if !ok || e.Field == "" {
 		return false
 	}
@@ -128,7 +127,7 @@ func (d *draft) resolve(s *Source, err error) bool {
 func edit(err error, keys []Key) Change {
 	p := problem.Of(err)
 	c := Change{Why: p.Why, Next: p.Next}
-	if e, ok := errors.AsType[*agentapi.Error](err); ok && e.Why != "" {
+	if e, ok := errors.AsType[*problem.Cause](err); ok && e.Why != "" {
 		c.Why = e.Why // without the words that all refusals start with
 	}
 	if len(keys) > 0 {
@@ -138,7 +137,7 @@ func edit(err error, keys []Key) Change {
 }
 
 // addition returns the keys that resolve an error and keep what the configuration means in Consul. Add is empty if there are none.
-func (d *draft) addition(s *Source, e *agentapi.Error) Change {
+func (d *draft) addition(s *Source, e *problem.Cause) Change {
 	f := s.File
 	u, unenforced := errors.AsType[*unenforcedError](e)
 	switch {

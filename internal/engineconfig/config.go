@@ -30,6 +30,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
@@ -194,7 +195,7 @@ func (f *File) servers(c *Config) error {
 		}
 	default:
 		if f.BootstrapExpect > 1 {
-			return &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("bootstrap_expect = %d: the other servers are not specified", f.BootstrapExpect),
+			return &problem.Cause{What: "the configuration is refused", Why: fmt.Sprintf("bootstrap_expect = %d: the other servers are not specified", f.BootstrapExpect),
 				Next: "Specify the address of another server in retry_join, or list all servers in servers.", Field: "bootstrap_expect"}
 		}
 		c.Node = cmp.Or(c.Node, "n1")
@@ -204,7 +205,7 @@ func (f *File) servers(c *Config) error {
 		c.ignore("a static list of servers waits for all of them", "bootstrap")
 	}
 	if n := len(c.Servers); f.BootstrapExpect > 0 && f.BootstrapExpect != n {
-		return &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("bootstrap_expect = %d: the configuration lists %s", f.BootstrapExpect, plural.Count(n, "server")),
+		return &problem.Cause{What: "the configuration is refused", Why: fmt.Sprintf("bootstrap_expect = %d: the configuration lists %s", f.BootstrapExpect, plural.Count(n, "server")),
 			Next: "Set it to the number of listed servers, or omit it.", Field: "bootstrap_expect"}
 	}
 	return nil
@@ -215,7 +216,7 @@ func (f *File) servers(c *Config) error {
 func (f *File) serversFromJoin(c *Config, advertise string) error {
 	var shown []string
 	refuse := func(why, next string) error {
-		return &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("retry_join has %q: %s", strings.Join(shown, ","), why), Next: next, Field: "retry_join"}
+		return &problem.Cause{What: "the configuration is refused", Why: fmt.Sprintf("retry_join has %q: %s", strings.Join(shown, ","), why), Next: next, Field: "retry_join"}
 	}
 	if err := f.checkJoin(); err != nil { // ignoring an entry would change the cluster's membership
 		return err
@@ -285,7 +286,7 @@ func derivedID(s *agentapi.Spec) string {
 
 // withConfigKeys rewrites a spec's validation error to name configuration keys instead of spec attributes.
 func (f *File) withConfigKeys(err error) error {
-	e, ok := errors.AsType[*agentapi.Error](err)
+	e, ok := errors.AsType[*problem.Cause](err)
 	if !ok {
 		return err
 	}
@@ -297,7 +298,7 @@ func (f *File) withConfigKeys(err error) error {
 			next, cause = publicBind, errPlaintext
 		}
 	}
-	return &agentapi.Error{What: "the configuration is refused", Why: key + strings.TrimPrefix(e.Why, e.Field), Next: next, Field: key, Err: cause}
+	return &problem.Cause{What: "the configuration is refused", Why: key + strings.TrimPrefix(e.Why, e.Field), Next: next, Field: key, Err: cause}
 }
 
 // keyOf returns the configuration key that an attribute of the spec was built from.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 const consul = `
@@ -121,7 +122,7 @@ func TestFilesMerge(t *testing.T) {
 		`{"servers": [{"name": "c", "address": "127.0.9.3:8300", "voter": false}], "raft_logstore": {"backend": "boltdb"}, "retry_join": ["y"]}`)
 	want := &File{
 		Servers:      []Server{{Name: "c", Address: "127.0.9.3:8300", Voter: new(false)}},
-		RaftLogStore: RaftLogStore{Backend: "boltdb", WAL: WAL{SegmentSizeMB: 8}},
+		RaftLogStore: options.RaftLogStore{Backend: "boltdb", WAL: options.WAL{SegmentSizeMB: 8}},
 		RetryJoin:    []string{"x", "y"},
 	}
 	if diff := cmp.Diff(want, f); diff != "" {
@@ -159,7 +160,7 @@ func TestRefusals(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			f, _ := decode(t, tc.text)
 			_, err := f.Config()
-			e, ok := errors.AsType[*agentapi.Error](err)
+			e, ok := errors.AsType[*problem.Cause](err)
 			if !ok {
 				t.Fatalf("got %v", err)
 			}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/redirect"
 )
 
@@ -21,7 +22,7 @@ func (f *File) consulAgent(c *Config) error {
 	case a == options.ConsulAgent{}:
 		return nil
 	case c.Client == nil:
-		return &agentapi.Error{What: "the configuration is refused", Field: "consul_agent",
+		return &problem.Cause{What: "the configuration is refused", Field: "consul_agent",
 			Why: "consul_agent is set, but only a client node can take the place of Consul's agent", Next: "Set server = false, or remove consul_agent."}
 	case f.DataDir == "":
 		return refuse("data_dir", "", "it is required with consul_agent", "Specify a new directory, in which the node records what it has adopted.")

@@ -15,7 +15,7 @@ import (
 
 	"github.com/go-viper/mapstructure/v2"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile/hcltext"
@@ -50,7 +50,7 @@ type decoder struct {
 	source string
 
 	unknown []string
-	errs    []*agentapi.Error
+	errs    []*problem.Cause
 }
 
 // decode merges a tree, which it changes.
@@ -72,7 +72,7 @@ func (d *decoder) decode(tree map[string]any) {
 
 // refuse records an error. why must not contain the value, which may be a secret.
 func (d *decoder) refuse(key, why string) {
-	d.errs = append(d.errs, &agentapi.Error{Why: why, Field: key})
+	d.errs = append(d.errs, &problem.Cause{Why: why, Field: key})
 }
 
 // normalize turns each single block into a map, because the HCL parser returns every block as a list. JSON that was converted from
@@ -362,7 +362,7 @@ func (d *decoder) typeErrors(key string, err error) {
 }
 
 // combine returns one error with the reasons and remedies of all. Its other fields are those of the first.
-func combine(errs []*agentapi.Error) error {
+func combine(errs []*problem.Cause) error {
 	var why, next []string
 	for _, e := range errs {
 		why = append(why, e.Why)

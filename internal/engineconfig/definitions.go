@@ -6,7 +6,7 @@ package engineconfig
 import (
 	"fmt"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -25,7 +25,7 @@ type Definition struct {
 
 // Refuse returns the error for an invalid definition.
 func (d *Definition) Refuse(why error) error {
-	return &agentapi.Error{
+	return &problem.Cause{
 		What: "the configuration is refused", Why: fmt.Sprintf("%s: %v", d.Key, why), Next: "Correct the definition, or remove it.",
 		Field: d.Key, Err: &textfile.Error{File: d.Source},
 	}

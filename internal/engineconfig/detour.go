@@ -9,7 +9,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -56,7 +56,7 @@ func (d *detour) assume(key string) bool {
 }
 
 // caused reports whether an error that refers to no key may result from the keys that were dropped.
-func (d *detour) caused(e *agentapi.Error) bool {
+func (d *detour) caused(e *problem.Cause) bool {
 	if _, undecodable := errors.AsType[*textfile.Error](e.Err); undecodable { // the rest of its block does not affect that
 		return slices.ContainsFunc(d.dropped, func(k Key) bool { return overlap(k.Name, e.Field) || overlap(currentName(k.Name), e.Field) })
 	}
@@ -65,7 +65,7 @@ func (d *detour) caused(e *agentapi.Error) bool {
 
 // explains reports whether an error may only be the result of dropping a key that has no stand-in. The key that the error
 // refers to may then be valid.
-func (d *detour) explains(e *agentapi.Error) bool {
+func (d *detour) explains(e *problem.Cause) bool {
 	if _, undecodable := errors.AsType[*textfile.Error](e.Err); undecodable {
 		return false
 	}
@@ -106,7 +106,7 @@ func (d *detour) lacks(keys ...string) bool {
 
 // bypass gets past an error that refers to no key: it assumes the missing key, or else drops the error's whole block, whose
 // remaining keys it returns. ok is false if neither is possible.
-func (d *detour) bypass(s *Source, e *agentapi.Error) (skipped []Key, ok bool) {
+func (d *detour) bypass(s *Source, e *problem.Cause) (skipped []Key, ok bool) {
 	key := subject(e)
 	if d.assume(key) {
 		return nil, true
@@ -128,7 +128,7 @@ func (d *detour) bypass(s *Source, e *agentapi.Error) (skipped []Key, ok bool) {
 }
 
 // subject returns the key that an error is about. Some errors name two.
-func subject(e *agentapi.Error) string {
+func subject(e *problem.Cause) string {
 	if strings.HasSuffix(e.Field, "data_dir") {
 		return "data_dir"
 	}

@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig/hostaddr"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
@@ -49,7 +49,7 @@ func TestExposure(t *testing.T) {
 		} {
 			c, err := acceptingFile(t, role, tc.text).Config()
 			if err != nil || tc.refused != "" {
-				if e, ok := errors.AsType[*agentapi.Error](err); !ok || e.Field != tc.refused {
+				if e, ok := errors.AsType[*problem.Cause](err); !ok || e.Field != tc.refused {
 					t.Errorf("%s %s: error %v, want a refusal of %q", role, tc.text, err, tc.refused)
 				}
 				continue

@@ -77,7 +77,7 @@ type File struct {
 	DataDir string  `json:"data_dir,omitempty"`
 	Stores  []Store `json:"stores,omitempty"`
 
-	RaftLogStore RaftLogStore `json:"raft_logstore,omitzero"`
+	RaftLogStore options.RaftLogStore `json:"raft_logstore,omitzero"`
 	// ConvertLog converts a log in another backend to RaftLogStore.Backend at the next start. Otherwise the log keeps
 	// its backend.
 	ConvertLog bool `json:"convert_log,omitempty"`
@@ -219,14 +219,6 @@ type Store struct {
 	Attrs []string `json:"attrs,omitempty"`
 }
 
-// RaftLogStore and its parts are Consul's block raft_logstore.
-type (
-	RaftLogStore = options.RaftLogStore
-	Verification = options.Verification
-	BoltDB       = options.BoltDB
-	WAL          = options.WAL
-)
-
 // FromSpec converts a node spec to the file that the agent writes and the engine reads, so that both derive the same
 // Config. ids holds the store IDs by path. certs is the directory of the engine's certificates, used if the spec has
 // TLS. The file does not depend on that directory's contents, so renewing certificates does not change the
@@ -258,7 +250,7 @@ func FromSpec(s *agentapi.Spec, ids map[string]string, certs string) *File {
 	if s.IsClient() {
 		f.Server, f.NodeID = new(false), NodeID(s.Cluster.ID, s.Node)
 		f.StaysOnTerminate = !s.ServerRules.LeaveOnTerminate // a restart must not deregister the node from the catalog
-		f.RaftLogStore, f.WALFailover, f.Backup = RaftLogStore{}, "", nil
+		f.RaftLogStore, f.WALFailover, f.Backup = options.RaftLogStore{}, "", nil
 		return f
 	}
 	f.Locality = cmp.Or(s.Locality, s.DefaultLocality)

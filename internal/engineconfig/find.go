@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Finds configures a server whose configuration does not list all servers. It discovers them before it starts.
@@ -147,7 +148,7 @@ func (f *File) checkJoin() error {
 func joinFault(i int, why string) string { return fmt.Sprintf("entry %d of retry_join: %s", i+1, why) }
 
 func refuseJoin(why string) error {
-	return &agentapi.Error{What: "the configuration is refused", Why: why,
+	return &problem.Cause{What: "the configuration is refused", Why: why,
 		Next: "Specify an address, a DNS name, name=host:port, or a cloud's tag, such as provider=aws tag_key=KEY tag_value=VALUE.", Field: "retry_join"}
 }
 

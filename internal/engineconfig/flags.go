@@ -10,13 +10,14 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // ParseStore reads CockroachDB's store flag: path=/data/1,attrs=ssd:fast. A
 // value without = is a path.
 func ParseStore(value string) (Store, error) {
 	fail := func(why, next string) error {
-		return &agentapi.Error{What: "the store is refused", Why: fmt.Sprintf("--store=%s: %s", value, why), Next: next, Field: "store"}
+		return &problem.Cause{What: "the store is refused", Why: fmt.Sprintf("--store=%s: %s", value, why), Next: next, Field: "store"}
 	}
 	var s Store
 	seen := map[string]bool{}
@@ -66,7 +67,7 @@ func ParseFailover(value string) (agentapi.WALFailover, *agentapi.SideDisk, erro
 		return f, nil, nil
 	}
 	fail := func(why string) (agentapi.WALFailover, *agentapi.SideDisk, error) {
-		return agentapi.WALFailover{}, nil, &agentapi.Error{
+		return agentapi.WALFailover{}, nil, &problem.Cause{
 			What: "the failover mode is refused", Why: fmt.Sprintf("wal_failover = %q: %s", value, why),
 			Next: "Use " + failoverGrammar + ".", Field: "wal_failover",
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig/hostaddr"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Listeners holds the listeners other than Config.HTTPAddress, Config.DNSAddress and TLS.HTTPSAddress. Each of those three
@@ -56,7 +57,7 @@ func (f *File) allowsPlaintext() bool { return f.AllowPlaintext != nil && *f.All
 var errPlaintext = errors.New("a listener without TLS is not on loopback")
 
 func refusePlaintext(key, host, why, next string) error {
-	return &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("%s = %q: %s", key, host, why), Next: next, Field: key, Err: errPlaintext}
+	return &problem.Cause{What: "the configuration is refused", Why: fmt.Sprintf("%s = %q: %s", key, host, why), Next: next, Field: key, Err: errPlaintext}
 }
 
 // hostList is the addresses of one protocol, and the key that they come from.

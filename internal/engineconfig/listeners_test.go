@@ -10,7 +10,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 func configOf(d Defaults, texts ...string) (*Config, error) {
@@ -81,7 +81,7 @@ func TestAddressRefusals(t *testing.T) {
 			{`service = "web"`, "service", "has to be a block"},
 		} {
 			_, err := configOf(ConsulDefaults, role, tc.text)
-			if e, ok := errors.AsType[*agentapi.Error](err); !ok || e.Field != tc.field || !strings.Contains(e.Error(), tc.says) {
+			if e, ok := errors.AsType[*problem.Cause](err); !ok || e.Field != tc.field || !strings.Contains(e.Error(), tc.says) {
 				t.Errorf("%s %s: %v", role, tc.text, err)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -42,7 +42,7 @@ type Source struct {
 // A fault is an error in one source.
 type fault struct {
 	// placed is err with its position.
-	err, placed *agentapi.Error
+	err, placed *problem.Cause
 	// keys are those that it refers to, marked as refused.
 	keys []Key
 }
@@ -98,7 +98,7 @@ func (in Input) Load() (*Source, error) {
 	if len(s.faults) == 0 {
 		return s, nil
 	}
-	var errs []*agentapi.Error
+	var errs []*problem.Cause
 	for _, f := range s.faults {
 		errs = append(errs, f.placed)
 	}
@@ -131,7 +131,7 @@ func (in Input) load(dropped []Key, assumed []string) *Source {
 }
 
 // addTexts merges the files and fragments. It stops at one that cannot be read or parsed.
-func (s *Source) addTexts(in Input) *agentapi.Error {
+func (s *Source) addTexts(in Input) *problem.Cause {
 	files := slices.Clone(in.Files)
 	for _, dir := range in.Dirs {
 		entries, err := os.ReadDir(dir)
@@ -145,7 +145,7 @@ func (s *Source) addTexts(in Input) *agentapi.Error {
 		}
 	}
 	if len(files)+len(in.Fragments) == 0 && in.Defaults != DevDefaults && !slices.ContainsFunc(in.Flags, func(m map[string]any) bool { return len(m) > 0 }) {
-		return &agentapi.Error{What: "no configuration was found", Why: "no file was specified, and no directory contains one",
+		return &problem.Cause{What: "no configuration was found", Why: "no file was specified, and no directory contains one",
 			Next: "Specify -config-file FILE, or -config-dir DIR with *.hcl or *.json files."}
 	}
 	for _, name := range files {
@@ -191,8 +191,8 @@ func cloneTree(tree map[string]any) map[string]any {
 
 const correctFile = "Correct the file; `holdfast engine -help` lists the keys."
 
-func refusedFile(name string, err error) *agentapi.Error {
-	return &agentapi.Error{What: "the configuration is refused", Why: textfile.In(name, err).Error(), Next: correctFile}
+func refusedFile(name string, err error) *problem.Cause {
+	return &problem.Cause{What: "the configuration is refused", Why: textfile.In(name, err).Error(), Next: correctFile}
 }
 
 // merge lists the keys of one source and decodes them. next is the remedy for a value of the wrong type.
@@ -210,7 +210,7 @@ func (s *Source) merge(source places, tree map[string]any, next string) (unknown
 	d := decoder{file: s.File, source: source.name}
 	d.readSecrets("", tree, s.getenv)
 	d.decode(tree)
-	slices.SortStableFunc(d.errs, func(a, b *agentapi.Error) int {
+	slices.SortStableFunc(d.errs, func(a, b *problem.Cause) int {
 		first := source.find(a.Field)
 		second := source.find(b.Field)
 		return cmp.Or(cmp.Compare(first.Line, second.Line), cmp.Compare(first.Column, second.Column))
@@ -242,7 +242,7 @@ func (p places) find(key string) textfile.Value {
 	return textfile.Value{}
 }
 
-func (s *Source) add(name string, text []byte) *agentapi.Error {
+func (s *Source) add(name string, text []byte) *problem.Cause {
 	tree, keys, err := parse(text)
 	if err != nil {
 		return refusedFile(name, err)
@@ -267,14 +267,14 @@ func isIndex(name string) bool {
 	return err == nil
 }
 
-func unreadable(name string, err error) *agentapi.Error {
-	return &agentapi.Error{What: "the configuration cannot be read", Why: err.Error(), Next: "Check the path " + name + " and its permissions."}
+func unreadable(name string, err error) *problem.Cause {
+	return &problem.Cause{What: "the configuration cannot be read", Why: err.Error(), Next: "Check the path " + name + " and its permissions."}
 }
 
 // Placed adds the position of the key to an error about that key. If several files set the key, it uses the last one,
 // unless the error names a file.
 func (s *Source) Placed(err error) error {
-	e, ok := errors.AsType[*agentapi.Error](err)
+	e, ok := errors.AsType[*problem.Cause](err)
 	if !ok || e.Field == "" {
 		return err
 	}

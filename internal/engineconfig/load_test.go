@@ -12,7 +12,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // write creates a file in a new temporary directory and returns its path.
@@ -84,7 +84,7 @@ func TestRefusedFiles(t *testing.T) {
 		"node_name = \"a\"\nx = \xe9":             ":2:5: this is not UTF-8 text",
 	} {
 		_, err := Load([]string{write(t, "engine", text)}, nil)
-		e, ok := errors.AsType[*agentapi.Error](err)
+		e, ok := errors.AsType[*problem.Cause](err)
 		if !ok || !strings.Contains(e.Why, "engine"+want) && !strings.Contains(e.Why, want) || e.What != "the configuration is refused" || e.Next == "" {
 			t.Errorf("%q: %v, want %s", text, err, want)
 		}

@@ -7,8 +7,8 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nearest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // misspelledKeys fills in Misspelled.
@@ -32,7 +32,7 @@ func (c *Config) CheckSpelling() error {
 		why = append(why, u.Key+": "+u.Why)
 		next = append(next, u.Key+": "+u.Next+".")
 	}
-	return &agentapi.Error{What: "the configuration is refused", Why: strings.Join(why, "; "), Next: strings.Join(next, " "), Field: c.Misspelled[0].Key}
+	return &problem.Cause{What: "the configuration is refused", Why: strings.Join(why, "; "), Next: strings.Join(next, " "), Field: c.Misspelled[0].Key}
 }
 
 // isGuarded reports whether a top-level key protects data or restricts access.

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Numbered reports whether there are several servers and they are named n1, n2 and so on, in list order. Servers get these
@@ -39,6 +40,6 @@ func (c *Config) CheckRenumbering(next *Config) error {
 	if renamed == "" {
 		return nil
 	}
-	return &agentapi.Error{What: "the configuration is refused", Why: "retry_join numbers its servers in address order, so " + renamed,
+	return &problem.Cause{What: "the configuration is refused", Why: "retry_join numbers its servers in address order, so " + renamed,
 		Next: "Name all servers in the list, starting with the current ones: " + strings.Join(named, ", ") + ".", Field: "retry_join"}
 }

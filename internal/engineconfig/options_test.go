@@ -12,7 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // An option without a field in File passes from a spec through the engine's file to its configuration. Two options of the
@@ -71,7 +71,7 @@ func TestPlainOptions(t *testing.T) {
 
 // refusedKey returns the configuration key that err is about, or "" if it names none.
 func refusedKey(err error) string {
-	if e, ok := errors.AsType[*agentapi.Error](err); ok {
+	if e, ok := errors.AsType[*problem.Cause](err); ok {
 		return e.Field
 	}
 	return ""

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
@@ -46,8 +45,8 @@ type Report struct {
 	Valid bool  `json:"valid"`
 	Keys  []Key `json:"keys"`
 	// Error is the first problem that no single key causes, such as a missing key or a syntax error.
-	Error    *agentapi.Error `json:"error,omitempty"`
-	Warnings []string        `json:"warnings"`
+	Error    *problem.Cause `json:"error,omitempty"`
+	Warnings []string       `json:"warnings"`
 	// Changes are the result of Input.Changes, if the caller adds them.
 	Changes []Change `json:"changes,omitempty"`
 }
@@ -98,7 +97,7 @@ func (k Key) unchecked() Key {
 
 // resume records an error and extends the detour. It reports whether the checks can continue.
 func (r *Report) resume(d *detour, s *Source, err error) bool {
-	e, ok := errors.AsType[*agentapi.Error](err)
+	e, ok := errors.AsType[*problem.Cause](err)
 	if !ok || e.Field == "" {
 		return false
 	}
@@ -129,10 +128,10 @@ func (r *Report) resume(d *detour, s *Source, err error) bool {
 
 // fail sets Error, unless it is already set.
 func (r *Report) fail(err error) {
-	e, ok := errors.AsType[*agentapi.Error](err)
+	e, ok := errors.AsType[*problem.Cause](err)
 	if !ok {
 		p := problem.Of(err)
-		e = &agentapi.Error{What: "the engine cannot start", Why: p.Why, Next: p.Next}
+		e = &problem.Cause{What: "the engine cannot start", Why: p.Why, Next: p.Next}
 	}
 	r.Error = cmp.Or(r.Error, e)
 }
@@ -140,7 +139,7 @@ func (r *Report) fail(err error) {
 // blame returns the keys that an error refers to, marked as refused. It takes them from the source that the error names,
 // or else from the last source.
 func (s *Source) blame(err error) (keys []Key) {
-	e, ok := errors.AsType[*agentapi.Error](err)
+	e, ok := errors.AsType[*problem.Cause](err)
 	if !ok || e.Field == "" {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -50,13 +50,13 @@ func (d *decoder) readSecrets(prefix string, tree map[string]any, getenv func(st
 		delete(tree, name)
 		target := strings.TrimPrefix(secretOf(key), prefix)
 		if _, set := tree[target]; set {
-			d.errs = append(d.errs, &agentapi.Error{Why: key + ": the secret is set twice", Field: key,
+			d.errs = append(d.errs, &problem.Cause{Why: key + ": the secret is set twice", Field: key,
 				Next: fmt.Sprintf("Keep one of %[1]s, %[1]s%[2]s and %[1]s%[3]s.", target, fileSuffix, envSuffix)})
 			continue
 		}
 		secret, err := readSecret(value, strings.HasSuffix(name, fileSuffix), getenv)
 		if err != nil {
-			d.errs = append(d.errs, &agentapi.Error{Why: fmt.Sprintf("%s: %v", key, err), Field: key,
+			d.errs = append(d.errs, &problem.Cause{Why: fmt.Sprintf("%s: %v", key, err), Field: key,
 				Next: "Provide the secret to the engine's process, or correct the key."})
 			continue
 		}

@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
@@ -76,7 +76,7 @@ func (f *File) security(c *Config) error {
 			next = append(next, u.Next)
 		}
 	}
-	return &agentapi.Error{
+	return &problem.Cause{
 		What: "the configuration is refused", Why: strings.Join(why, "; ") + "; and other machines can reach this engine at " + address,
 		Next: strings.Join(next, ". ") + ".", Field: c.Unenforced[0].Key, Err: &unenforcedError{c.Unenforced[0]},
 	}

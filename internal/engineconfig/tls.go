@@ -11,6 +11,7 @@ import (
 	"strconv"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
@@ -141,5 +142,5 @@ func loopback(host string) bool {
 }
 
 func refuse(field, value, why, next string) error {
-	return &agentapi.Error{What: "the configuration is refused", Why: fmt.Sprintf("%s = %q: %s", field, value, why), Next: next, Field: field}
+	return &problem.Cause{What: "the configuration is refused", Why: fmt.Sprintf("%s = %q: %s", field, value, why), Next: next, Field: field}
 }

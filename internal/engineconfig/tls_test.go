@@ -13,6 +13,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 const secured = `
@@ -82,7 +83,7 @@ func TestTLSRefusals(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			f, _ := decode(t, tc.text)
 			_, err := f.Config()
-			e, ok := errors.AsType[*agentapi.Error](err)
+			e, ok := errors.AsType[*problem.Cause](err)
 			if !ok || e.Field != tc.field || !strings.Contains(e.Why, tc.says) || e.Next == "" {
 				t.Errorf("error is %+v", err)
 			}

@@ -18,7 +18,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 )
 
@@ -109,7 +109,7 @@ settings = { %q = "300s", "acl.enabled" = "true", "acl.default_policy" = "deny",
 	}
 	tf.configure(body)
 
-	tf.check(tf.client().RemoveServer(t.Context(), observe.DefaultPartition, tf.follower()))
+	tf.check(tf.client().RemoveServer(t.Context(), health.DefaultPartition, tf.follower()))
 	tf.planShows(2, "removed from the cluster")
 	tf.must(0, "destroy", "-auto-approve", "-refresh=false")
 }

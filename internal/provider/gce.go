@@ -27,6 +27,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
+	gcemodel "github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
@@ -120,7 +121,7 @@ func gceAttribute() schema.Attribute {
 }
 
 // cloudAPI reads the "gce" attribute. If one of its values is not known yet, the result unknown is that attribute's name.
-func cloudAPI(ctx context.Context, o types.Object, ds *diag.Diagnostics) (api gce.API, unknown string) {
+func cloudAPI(ctx context.Context, o types.Object, ds *diag.Diagnostics) (api gcemodel.API, unknown string) {
 	if o.IsUnknown() {
 		return api, "gce"
 	}
@@ -137,12 +138,12 @@ func cloudAPI(ctx context.Context, o types.Object, ds *diag.Diagnostics) (api gc
 	if ds.HasError() {
 		return api, ""
 	}
-	api = gce.API{
+	api = gcemodel.API{
 		Endpoint: cmp.Or(m.Endpoint.ValueString(), os.Getenv(endpointVariable)), SkipPermissionCheck: m.SkipPermissions.ValueBool(),
 		Scopes: machines.Scopes(m.Scopes), RequestReason: cmp.Or(m.RequestReason.ValueString(), os.Getenv(reasonVariable)),
 		BillingProject: cmp.Or(m.BillingProject.ValueString(), os.Getenv(billingVariable)),
 	}
-	for _, read := range []func(*gce.API) *problem.Error{m.readSource, m.readImpersonation, m.readOverride} {
+	for _, read := range []func(*gcemodel.API) *problem.Error{m.readSource, m.readImpersonation, m.readOverride} {
 		if p := read(&api); p != nil {
 			ds.Append(diags.Error(*p))
 		}
@@ -152,10 +153,10 @@ func cloudAPI(ctx context.Context, o types.Object, ds *diag.Diagnostics) (api gc
 
 // readSource reads the caller's own credentials. Any of them in the configuration disables all variables, and among the
 // variables the access token has precedence.
-func (m gceModel) readSource(api *gce.API) (p *problem.Error) {
+func (m gceModel) readSource(api *gcemodel.API) (p *problem.Error) {
 	switch {
 	case m.External != nil:
-		api.External = &gce.ExternalCredentials{Audience: m.External.Audience, ServiceAccount: machines.Account(m.External.ServiceAccount),
+		api.External = &gcemodel.ExternalCredentials{Audience: m.External.Audience, ServiceAccount: machines.Account(m.External.ServiceAccount),
 			IdentityToken: strings.TrimSpace(m.External.IdentityToken)}
 	case m.AccessToken.ValueString() != "":
 		api.AccessToken, p = readToken(m.AccessToken.ValueString(), "gce.access_token")
@@ -178,7 +179,7 @@ func (m gceModel) readSource(api *gce.API) (p *problem.Error) {
 	return p
 }
 
-func (m gceModel) readImpersonation(api *gce.API) *problem.Error {
+func (m gceModel) readImpersonation(api *gcemodel.API) *problem.Error {
 	account, from := m.Impersonate.ValueString(), "gce.impersonate_service_account"
 	if account == "" {
 		account, from = os.Getenv(impersonateVariable), impersonateVariable
@@ -200,7 +201,7 @@ func (m gceModel) readImpersonation(api *gce.API) *problem.Error {
 	return nil
 }
 
-func (m gceModel) readOverride(api *gce.API) *problem.Error {
+func (m gceModel) readOverride(api *gcemodel.API) *problem.Error {
 	api.UserProjectOverride = m.Override.ValueBool()
 	value := os.Getenv(overrideVariable)
 	if !m.Override.IsNull() || value == "" {
@@ -275,12 +276,12 @@ func readSecretFile(file string) (string, error) {
 }
 
 // onGCE returns the Compute Engine platform for a cluster, using the provider's configuration.
-func onGCE(a Access, api gce.API, project, cluster string) (*gce.Platform, error) {
-	return gce.Open(gce.Place{Project: project, Cluster: cluster, Access: ssh.Access(a), API: api})
+func onGCE(a Access, api gcemodel.API, project, cluster string) (*gce.Platform, error) {
+	return gce.Open(gcemodel.Place{Project: project, Cluster: cluster, Access: ssh.Access(a), API: api})
 }
 
 // cloudOpener returns env.Env.GCE for this configuration.
-func (p *holdfast) cloudOpener(a Access, api gce.API, unknown string) func(project, cluster string) (*gce.Platform, error) {
+func (p *holdfast) cloudOpener(a Access, api gcemodel.API, unknown string) func(project, cluster string) (*gce.Platform, error) {
 	return func(project, cluster string) (*gce.Platform, error) {
 		if unknown != "" {
 			return nil, fmt.Errorf("%w: %s of the provider depends on a resource that does not exist yet", env.ErrUnknown, unknown)

@@ -17,7 +17,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
+	gcemodel "github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 )
 
 // gceObject returns the provider's attribute "gce" for a configuration in JSON.
@@ -47,12 +47,12 @@ func TestCloudAPI(t *testing.T) {
 		return file
 	}
 	set := func(name, value string) string { return `{"` + name + `": ` + strconv.Quote(value) + `}` }
-	file, withKey := write("key.json", key), gce.API{Credentials: []byte(key)}
+	file, withKey := write("key.json", key), gcemodel.API{Credentials: []byte(key)}
 	type env = map[string]string
 	for name, tc := range map[string]struct {
 		config string
 		env    env
-		want   gce.API
+		want   gcemodel.API
 		says   string // expected error text
 	}{
 		"application default credentials": {config: `null`},
@@ -60,22 +60,22 @@ func TestCloudAPI(t *testing.T) {
 		"given as a path":                 {config: set("credentials", file), want: withKey},
 		"a file":                          {config: set("credentials_file", file), want: withKey},
 		"a file as Windows saves it":      {config: set("credentials_file", write("notepad.json", "\ufeff"+key)), want: withKey},
-		"a token":                         {config: set("access_token", "ya29.a/b\n"), env: env{"GOOGLE_CREDENTIALS": other, tokenVariable: "t"}, want: gce.API{AccessToken: "ya29.a/b"}},
-		"a token's file":                  {config: set("access_token", write("token", "t\r\n")), want: gce.API{AccessToken: "t"}},
+		"a token":                         {config: set("access_token", "ya29.a/b\n"), env: env{"GOOGLE_CREDENTIALS": other, tokenVariable: "t"}, want: gcemodel.API{AccessToken: "ya29.a/b"}},
+		"a token's file":                  {config: set("access_token", write("token", "t\r\n")), want: gcemodel.API{AccessToken: "t"}},
 		"external": {config: `{"external_credentials": {"audience": "pool", "service_account_email": "a@p.com", "identity_token": "jwt\n"}}`, env: env{tokenVariable: "t"},
-			want: gce.API{External: &gce.ExternalCredentials{Audience: "pool", ServiceAccount: "a@p.com", IdentityToken: "jwt"}}},
+			want: gcemodel.API{External: &gcemodel.ExternalCredentials{Audience: "pool", ServiceAccount: "a@p.com", IdentityToken: "jwt"}}},
 
-		"the token's variable is first": {config: `{}`, env: env{tokenVariable: "t", "GOOGLE_CREDENTIALS": other}, want: gce.API{AccessToken: "t"}},
-		"the first key variable":        {config: `null`, env: env{"GOOGLE_CREDENTIALS": " " + key, "GOOGLE_CLOUD_KEYFILE_JSON": other}, want: gce.API{Credentials: []byte(" " + key)}},
+		"the token's variable is first": {config: `{}`, env: env{tokenVariable: "t", "GOOGLE_CREDENTIALS": other}, want: gcemodel.API{AccessToken: "t"}},
+		"the first key variable":        {config: `null`, env: env{"GOOGLE_CREDENTIALS": " " + key, "GOOGLE_CLOUD_KEYFILE_JSON": other}, want: gcemodel.API{Credentials: []byte(" " + key)}},
 		"the second key variable":       {config: `null`, env: env{"GOOGLE_CLOUD_KEYFILE_JSON": file, "GCLOUD_KEYFILE_JSON": other}, want: withKey},
 		"the third key variable":        {config: `null`, env: env{"GCLOUD_KEYFILE_JSON": key}, want: withKey},
 		"other variables": {config: `null`, env: env{impersonateVariable: "a@p.com", billingVariable: "b", overrideVariable: "true", reasonVariable: "r", endpointVariable: "http://127.0.0.1:1"},
-			want: gce.API{Impersonate: "a@p.com", BillingProject: "b", UserProjectOverride: true, RequestReason: "r", Endpoint: "http://127.0.0.1:1"}},
+			want: gcemodel.API{Impersonate: "a@p.com", BillingProject: "b", UserProjectOverride: true, RequestReason: "r", Endpoint: "http://127.0.0.1:1"}},
 		"attributes override variables": {
 			config: `{"impersonate_service_account": "serviceAccount:c@p.com", "impersonate_service_account_delegates": ["projects/-/serviceAccounts/d@p.com", "123"],
 				"scopes": ["compute-rw"], "billing_project": "c", "user_project_override": false, "request_reason": "s", "endpoint": "http://127.0.0.1:2"}`,
 			env: env{impersonateVariable: "a@p.com", billingVariable: "b", overrideVariable: "true", reasonVariable: "r", endpointVariable: "http://127.0.0.1:1"},
-			want: gce.API{Impersonate: "c@p.com", Delegates: []string{"d@p.com", "123"}, Scopes: []string{"https://www.googleapis.com/auth/compute"},
+			want: gcemodel.API{Impersonate: "c@p.com", Delegates: []string{"d@p.com", "123"}, Scopes: []string{"https://www.googleapis.com/auth/compute"},
 				BillingProject: "c", RequestReason: "s", Endpoint: "http://127.0.0.1:2"}},
 
 		"an empty file":                       {config: set("credentials_file", write("empty.json", "")), says: "empty.json is empty"},

@@ -494,7 +494,7 @@ provider "holdfast" {
 		}, {
 			// A failed apply is resumed, although no observation shows that work remains.
 			PreConfig: func() {
-				f.with("c", func(m *machine) { m.refuses = &agentapi.Error{What: "not today"} })
+				f.with("c", func(m *machine) { m.refuses = &problem.Cause{What: "not today"} })
 			},
 			Config:      strings.Replace(config(`provision_secrets_version = 3`), `address = "10.0.0.3"`, `address = "c.example.com", cluster_address = "10.0.0.3"`, 1),
 			ExpectError: errorPattern(`node c: not today`),

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config/file"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/manage"
@@ -138,10 +139,10 @@ func TestFileKeepsFormerDefaults(t *testing.T) {
 		return c, c.Plan(t.Context())
 	}
 	const omitted = `backup = { destination = "s3://backups" }`
-	if c, _ := planOf(omitted); c.Want.FailoverMode != spec.SideDisk || c.Want.Backup.RetainAge != "168h" {
+	if c, _ := planOf(omitted); c.Want.FailoverMode != options.SideDisk || c.Want.Backup.RetainAge != "168h" {
 		t.Errorf("a new cluster gets the mode %s and %+v", c.Want.FailoverMode, c.Want.Backup)
 	}
-	if c, _ := planOf("stores = [{}, {}]"); c.Want.FailoverMode != spec.AmongStores {
+	if c, _ := planOf("stores = [{}, {}]"); c.Want.FailoverMode != options.AmongStores {
 		t.Errorf("a new cluster with two stores gets the mode %s", c.Want.FailoverMode)
 	}
 	former, p := planOf(`wal_failover = { mode = "disabled" }` + "\n" + `backup = { destination = "s3://backups", retain_count = 30 }`)

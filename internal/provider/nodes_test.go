@@ -14,7 +14,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-testing/terraform"
 	"github.com/hashicorp/terraform-plugin-testing/tfjsonpath"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // TestAccNodes grows a cluster from three nodes to five and shrinks it again under write load. Existing engines are not
@@ -89,7 +89,7 @@ resource "terraform_data" "application" {
 // hasVoters checks the number of voters.
 func (s *site) hasVoters(want int) resource.TestCheckFunc {
 	return func(*terraform.State) error {
-		c, err := s.client().RaftConfiguration(s.t.Context(), observe.DefaultPartition)
+		c, err := s.client().RaftConfiguration(s.t.Context(), health.DefaultPartition)
 		if err != nil {
 			return err
 		}

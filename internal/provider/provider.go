@@ -22,6 +22,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
+	gcemodel "github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/local"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
@@ -48,7 +49,7 @@ type holdfast struct {
 	// ssh returns the platform of a cluster whose machines are reached over SSH.
 	ssh func(a Access, machines map[string]spec.Machine) (platform.Platform, error)
 	// gce returns the platform of a Compute Engine cluster.
-	gce func(a Access, api gce.API, project, cluster string) (*gce.Platform, error)
+	gce func(a Access, api gcemodel.API, project, cluster string) (*gce.Platform, error)
 	// network is zero, except in simulations.
 	network Network
 

@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -46,7 +46,7 @@ func TestACLSettingsReachClientNodes(t *testing.T) {
 			ended <- status
 		}()
 		time.Sleep(time.Second) // virtual: the query reaches the server
-		set(kv.SettingKeyListPolicy, true)
+		set(settings.KeyListPolicy, true)
 		time.Sleep(2 * time.Second)
 		if len(ended) == 0 || <-ended != http.StatusForbidden {
 			t.Error("the blocking query did not fail when the key list policy was enabled")

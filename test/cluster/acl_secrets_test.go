@@ -12,9 +12,9 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
@@ -36,9 +36,9 @@ func TestTemplatesAndSecretsSurvive(t *testing.T) {
 		c.awaitResponse(web, "/_status/ready", "ready")
 		set := func(value string) {
 			t.Helper()
-			c.expectResponse(web, "PUT /v1/operator/settings"+root, fmt.Sprintf(`{"settings": {%q: %q}}`, kv.SettingSecretStorage, value), http.StatusOK, "")
+			c.expectResponse(web, "PUT /v1/operator/settings"+root, fmt.Sprintf(`{"settings": {%q: %q}}`, settings.SecretStorage, value), http.StatusOK, "")
 		}
-		set(kv.SecretsReadable)
+		set(settings.SecretsReadable)
 		c.awaitResponse(web, "/v1/acl/tokens"+root, "initial-secret")
 		c.expectResponse(web, "PUT /v1/acl/token"+root, fmt.Sprintf(`{"AccessorID": %q, "SecretID": %q,
 			"TemplatedPolicies": [{"TemplateName": "builtin/service", "TemplateVariables": {"Name": "shop"}}]}`, accessor, secret), http.StatusOK, "")
@@ -66,14 +66,14 @@ func TestTemplatesAndSecretsSurvive(t *testing.T) {
 			return index
 		}
 		before := index()
-		set(kv.SecretsHashed)
+		set(settings.SecretsHashed)
 		Eventually(t, "the leader to rewrite the token", func() error {
 			if now := index(); now == "" || now == before {
 				return errors.New(now)
 			}
 			return nil
 		})
-		set(kv.SecretsReadable)
+		set(settings.SecretsReadable)
 		c.expectResponse(web, "GET "+read, "", http.StatusOK, "hidden")
 		c.expectResponse(web, register, `{"Name": "shop"}`, http.StatusOK, "")
 	})

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
@@ -138,7 +139,7 @@ func TestTimeLeftOnDataDisk(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c, m := meteredCluster(t, 1, "wal")
 		m.dataFree.Store(nextSegment + 2<<20)
-		c.set(kv.SettingMaxSyncDuration, "2s")
+		c.set(settings.MaxSyncDuration, "2s")
 		c.Data("a").Freeze()
 		var predicted, sent time.Time
 		for i := range 200 {

@@ -21,6 +21,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/simdisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -159,7 +160,7 @@ func (c *Cluster) prepare(name string, port int) {
 		c.tb.Fatal(err)
 	}
 	m.disks.add(side)
-	m.cfg.Failover = node.Failover{Mode: node.FailoverSideDisk, Path: side, JournalFileSize: 2 << 20}
+	m.cfg.Failover = node.Failover{Mode: options.SideDisk, Path: side, JournalFileSize: 2 << 20}
 }
 
 // Data returns the disk of a node's first store.

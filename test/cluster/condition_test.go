@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
@@ -163,7 +164,7 @@ func TestPausingDisksBlockNothing(t *testing.T) {
 				c.putState(leader, "saved")
 				archive := mustSave(t, c, leader)
 				c.putState(leader, "newer")
-				c.set(kv.SettingScrubInterval, "1s")
+				c.set(settings.ScrubInterval, "1s")
 				c.startTraffic(leader)
 				defer c.pauseDataDisks(pause)()
 				c.awaitStoreState(leader, api.StoreSlow)
@@ -189,8 +190,8 @@ func TestPeersRememberWhyAServerLeft(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Side: true, Configure: gossiping})
-		c.set(kv.SettingMaxSyncDuration, "4s")
-		c.set(kv.SettingMaxSyncExit, kv.ExitIfQuorum)
+		c.set(settings.MaxSyncDuration, "4s")
+		c.set(settings.MaxSyncExit, settings.ExitIfQuorum)
 		client := c.clientOn(c.net.base, "web", "c")
 		c.Data("a").Freeze()
 		c.writeFor("c", 8*time.Second)
@@ -241,7 +242,7 @@ func TestRepairDoesNotRecreateAStore(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Configure: snapshotEvery(1000)})
-		c.set(kv.SettingScrubInterval, "1s")
+		c.set(settings.ScrubInterval, "1s")
 		name := c.Follower("default")
 		path := c.Config(name).Stores[0].Path
 		time.Sleep(3 * time.Second) // in virtual time, until the settings are cached in the store

@@ -21,8 +21,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
@@ -281,14 +283,14 @@ func corruptFile(t *testing.T, file corruptible, how harm, running, leads bool, 
 		cfg.RaftLogStore.Backend = backend
 	}})
 	c.fillFiles()
-	c.setSetting(kv.SettingScrubInterval, "2s")
+	c.setSetting(settings.ScrubInterval, "2s")
 	bad := c.Follower("default")
 	if leads {
 		bad = c.Leader("default")
 	}
 	Eventually(t, "the setting to be cached, which replaces the identity file", func() error {
 		id, err := store.Read(c.Config(bad).Stores[0].Path)
-		if err == nil && id.Settings[kv.SettingScrubInterval] == "" {
+		if err == nil && id.Settings[settings.ScrubInterval] == "" {
 			return fmt.Errorf("it has %v", id.Settings)
 		}
 		return err
@@ -380,7 +382,7 @@ func TestCorruptEntryIsNotReplicated(t *testing.T) {
 				c := New(t, Options{Configure: func(cfg *node.Config) {
 					cfg.Timing.SettleFor, cfg.RaftLogStore.DisableLogCache = time.Second, true
 				}})
-				c.setSetting(kv.SettingScrubInterval, "0s")
+				c.setSetting(settings.ScrubInterval, "0s")
 				away := c.Follower("default")
 				c.Stop(away)
 				c.fillFiles()
@@ -399,7 +401,7 @@ func TestCorruptEntryIsNotReplicated(t *testing.T) {
 					t.Errorf("a consistent read returned %q", got)
 				}
 				Eventually(t, "the follower to catch up", c.Node(away).Ready)
-				c.setSetting(kv.SettingScrubInterval, "1s")
+				c.setSetting(settings.ScrubInterval, "1s")
 				c.awaitRepair(bad)
 				if !slices.Contains(strings.Fields(c.voters(bad)), bad) {
 					t.Errorf("the voters are %s", c.voters(bad))
@@ -439,8 +441,8 @@ func TestCorruptSnapshotOnLeader(t *testing.T) {
 			t.Parallel()
 			virtual.Test(t, func(t *testing.T) {
 				c := New(t, Options{Configure: snapshotEvery(1)})
-				c.setSetting(kv.SettingScrubInterval, "0s")
-				c.setSetting(kv.SettingAutoRepair, autoRepair)
+				c.setSetting(settings.ScrubInterval, "0s")
+				c.setSetting(settings.AutoRepair, autoRepair)
 				away := c.Follower("default")
 				c.Stop(away)
 				c.fillFiles()
@@ -454,9 +456,9 @@ func TestCorruptSnapshotOnLeader(t *testing.T) {
 					if s := c.integrity(bad); s.Repair != api.RepairDisabled || !namesFile(c.Node(bad), "file_corrupt", path) {
 						t.Errorf("the status is %+v", s)
 					}
-					c.setSetting(kv.SettingAutoRepair, "true")
+					c.setSetting(settings.AutoRepair, "true")
 				}
-				c.setSetting(kv.SettingScrubInterval, "1s")
+				c.setSetting(settings.ScrubInterval, "1s")
 				c.awaitRepair(bad)
 				c.wantEvidence(bad, path)
 				c.wantIntact(bad)
@@ -488,7 +490,7 @@ func compactedCluster(t *testing.T, opts Options) *Cluster {
 		}
 	}
 	c := New(t, opts)
-	c.setSetting(kv.SettingScrubInterval, "1s")
+	c.setSetting(settings.ScrubInterval, "1s")
 	c.fillFiles()
 	return c
 }
@@ -545,9 +547,9 @@ func TestRepairIsRefused(t *testing.T) {
 		"disabled": func(t *testing.T) {
 			c := compactedCluster(t, Options{})
 			path := c.corruptSnapshot("a")
-			c.setSetting(kv.SettingAutoRepair, "false")
-			refused(c, path, kv.SettingAutoRepair)
-			c.setSetting(kv.SettingAutoRepair, "true")
+			c.setSetting(settings.AutoRepair, "false")
+			refused(c, path, settings.AutoRepair)
+			c.setSetting(settings.AutoRepair, "true")
 			c.awaitRepair("a")
 		},
 		"recurring": func(t *testing.T) {
@@ -630,7 +632,7 @@ func TestRepairOfSecondStore(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := compactedCluster(t, Options{Stores: 2, Configure: func(cfg *node.Config) {
-			cfg.Failover = node.Failover{Mode: node.FailoverAmongStores, JournalFileSize: 2 << 20}
+			cfg.Failover = node.Failover{Mode: options.AmongStores, JournalFileSize: 2 << 20}
 		}})
 		c.Stop("a")
 		if err := os.Truncate(filepath.Join(c.Config("a").Stores[1].Path, "raft/p2/lineage.json"), 10); err != nil {
@@ -652,9 +654,9 @@ func TestRepairWithTLSAndACLs(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c, ca, _ := secureCluster(t, snapshotEvery(1))
-		c.setSetting(kv.SettingScrubInterval, "1s")
-		c.setSetting(kv.SettingACL, "true")
-		c.setSetting(kv.SettingACLDefault, "deny")
+		c.setSetting(settings.ScrubInterval, "1s")
+		c.setSetting(settings.ACL, "true")
+		c.setSetting(settings.ACLDefault, "deny")
 		c.fillFiles()
 		c.corrupt("b", activeSegment, flipBit)
 		c.awaitRepair("b")
@@ -717,8 +719,8 @@ func loseFile(t *testing.T, file corruptible, deleted, running bool) {
 		snapshotEvery(1000)(cfg)
 		cfg.RaftLogStore.Backend = cmp.Or(file.backend, "wal")
 	}})
-	c.setSetting(kv.SettingScrubInterval, "2s")
-	c.setSetting(kv.SettingMaxSyncDuration, "5s") // for so long, a read that blocks writes is retried
+	c.setSetting(settings.ScrubInterval, "2s")
+	c.setSetting(settings.MaxSyncDuration, "5s") // for so long, a read that blocks writes is retried
 	c.fillFiles()
 	bad := c.Follower("default")
 	if !running {

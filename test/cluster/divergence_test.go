@@ -28,7 +28,7 @@ import (
 // hashEvery sets the interval of the comparison.
 func (c *Cluster) hashEvery(interval string) {
 	c.tb.Helper()
-	cmd := kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingHashInterval: &interval}}
+	cmd := kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.HashInterval: &interval}}
 	if res, err := c.Node(c.Leader("default")).Apply(c.tb.Context(), "default", cmd); err != nil || !res.OK {
 		c.tb.Fatalf("setting the hash interval: %+v, %v", res, err)
 	}

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
@@ -217,7 +218,7 @@ func TestLeaderBlockedInItsOwnWrite(t *testing.T) {
 			c := newLAN(t, Options{Side: true})
 			c.SlowDisks(400 * time.Millisecond)
 			c.keepsLeader(func() {
-				c.set(kv.SettingACL, "false")
+				c.set(settings.ACL, "false")
 				time.Sleep(3 * time.Second)
 			})
 			c.SlowDisks(0)
@@ -232,7 +233,7 @@ func TestLeaderBlockedInItsOwnWrite(t *testing.T) {
 			c.Data(leader).Slow(1200 * time.Millisecond)
 			c.Side(leader).Slow(1200 * time.Millisecond)
 			c.keepsLeader(func() {
-				c.set(kv.SettingACL, "false")
+				c.set(settings.ACL, "false")
 				c.SlowDisks(0)
 				time.Sleep(3 * time.Second)
 			})
@@ -245,7 +246,7 @@ func TestLeaderBlockedInItsOwnWrite(t *testing.T) {
 			leader, start := c.Leader("default"), time.Now()
 			c.Data(leader).Freeze()
 			c.Side(leader).Freeze()
-			_, err := c.Node(c.others(leader)[0]).Apply(t.Context(), "default", kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingACL: new("false")}})
+			_, err := c.Node(c.others(leader)[0]).Apply(t.Context(), "default", kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.ACL: new("false")}})
 			if err != nil || time.Since(start) > 450*time.Millisecond {
 				t.Errorf("the write returned %v after %v", err, time.Since(start))
 			}

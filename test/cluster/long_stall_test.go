@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
@@ -141,7 +141,7 @@ func TestExitAtMaxSync(t *testing.T) {
 			c.Stop("b")
 			c.Data("a").Freeze()
 			want()
-			c.set(kv.SettingMaxSyncExit, kv.ExitAlways)
+			c.set(settings.MaxSyncExit, settings.ExitAlways)
 			Eventually(c.tb, "the exit", func() error {
 				if err := c.exited("a"); !errors.Is(err, failover.ErrHung) {
 					return fmt.Errorf("node a has the error %w", err)
@@ -154,8 +154,8 @@ func TestExitAtMaxSync(t *testing.T) {
 			t.Parallel()
 			virtual.Test(t, func(t *testing.T) {
 				c := New(t, Options{Side: true})
-				c.set(kv.SettingMaxSyncDuration, maxSync.String())
-				c.set(kv.SettingMaxSyncExit, kv.ExitIfQuorum)
+				c.set(settings.MaxSyncDuration, maxSync.String())
+				c.set(settings.MaxSyncExit, settings.ExitIfQuorum)
 				story(c, func(exited ...string) {
 					t.Helper()
 					c.writeFor("c", 3*maxSync)

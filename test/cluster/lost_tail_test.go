@@ -12,8 +12,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -93,7 +93,7 @@ func TestBlankSideDisks(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Side: true, Configure: snapshotEvery(1000)})
-		c.setSetting(kv.SettingScrubInterval, "2s")
+		c.setSetting(settings.ScrubInterval, "2s")
 		c.Put("a", "k", "v")
 		one := c.Follower("default")
 		c.crashWithBlankSides(one)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -36,7 +37,7 @@ func TestPrefixQuotaUnderConcurrentWrites(t *testing.T) {
 				c := New(t, Options{Stores: len(tc.partitions)})
 				leader := c.Leader("default")
 				c.awaitLevel(leader, kv.LatestLevel())
-				c.setSetting(kv.SettingsOfPrefixQuota+"team/", fmt.Sprint(fitting*keyBytes))
+				c.setSetting(settings.PrefixQuota+"team/", fmt.Sprint(fitting*keyBytes))
 				if len(tc.partitions) > 1 {
 					Eventually(t, "the partitions to have different leaders", func() error {
 						if c.Leader("p2") != leader {

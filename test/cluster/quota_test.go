@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
@@ -110,7 +111,7 @@ func TestOperationAtTheQuota(t *testing.T) {
 func TestPrefixQuota(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
-		const setting = kv.SettingsOfPrefixQuota + "team/"
+		const setting = settings.PrefixQuota + "team/"
 		c := New(t, Options{Configure: gossiping})
 		c.awaitLevel(c.Leader("default"), kv.LatestLevel())
 		web, value := c.client("web", "a"), strings.Repeat("v", 3000)

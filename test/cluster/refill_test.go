@@ -19,7 +19,9 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/iohook"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
@@ -215,7 +217,7 @@ func TestRefillAcrossPartitions(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Stores: 2, Configure: func(cfg *node.Config) {
-			cfg.Failover = node.Failover{Mode: node.FailoverAmongStores, JournalFileSize: 2 << 20}
+			cfg.Failover = node.Failover{Mode: options.AmongStores, JournalFileSize: 2 << 20}
 		}})
 		put := kv.Command{Op: kv.OpPut, Key: "k", Value: []byte(markedValue(0))}
 		if _, err := c.Node(c.Leader("p2")).Apply(t.Context(), "p2", put); err != nil {
@@ -330,7 +332,7 @@ func TestRefillWhileDisabled(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
-		c.setSetting(kv.SettingAutoRepair, "false")
+		c.setSetting(settings.AutoRepair, "false")
 		c.putMarked(0, 3)
 		c.killTogether()
 		c.Start("c")

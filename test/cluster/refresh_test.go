@@ -11,9 +11,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
@@ -200,7 +200,7 @@ func TestDepartureWithoutCleanup(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := discovering(t)
-		c.set(kv.SettingCleanupDeadServers, "false")
+		c.set(settings.CleanupDeadServers, "false")
 		c.Kill("d")
 		c.leave("e")
 		c.awaitMembers("a", "a:alive b:alive c:alive d:failed e:left")

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
@@ -99,7 +100,7 @@ func TestRestoreIsAtomic(t *testing.T) {
 	t.Parallel()
 	onBothBackends(t, Options{}, func(t *testing.T, c *Cluster) {
 		leader, follower := c.Leader("default"), c.Follower("default")
-		c.set(kv.SettingMaxSyncDuration, "33s")
+		c.set(settings.MaxSyncDuration, "33s")
 		c.putState(leader, "saved")
 		archive := mustSave(t, c, follower)
 		c.putState(leader, "newer")
@@ -130,7 +131,7 @@ func TestRestoreIsAtomic(t *testing.T) {
 		}
 		c.restore(follower, archive)
 		c.awaitState("saved")
-		if got := c.Node(follower).Settings().Settings[kv.SettingMaxSyncDuration]; got != "33s" {
+		if got := c.Node(follower).Settings().Settings[settings.MaxSyncDuration]; got != "33s" {
 			t.Errorf("the setting is %q", got)
 		}
 	})

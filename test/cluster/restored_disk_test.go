@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
@@ -24,7 +24,7 @@ import (
 // journals with only the last.
 func (c *Cluster) restoreDataDisks(names ...string) {
 	c.tb.Helper()
-	c.setSetting(kv.SettingScrubInterval, "2s")
+	c.setSetting(settings.ScrubInterval, "2s")
 	c.putMarked(0, 3)
 	time.Sleep(time.Second) // for the writes in flight, in virtual time
 	for _, name := range names {

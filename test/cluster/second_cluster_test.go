@@ -15,7 +15,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
@@ -155,7 +157,7 @@ func TestEmptiedSeedKeepsWrites(t *testing.T) {
 					c.expectResponse(c.Node("a"), r[0], r[1], http.StatusOK, "")
 				}
 				if requests == nil {
-					change := kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingScrubInterval: new("2h")}}
+					change := kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.ScrubInterval: new("2h")}}
 					if _, err := c.Node("a").Apply(t.Context(), "default", change); err != nil {
 						t.Fatal(err)
 					}
@@ -196,7 +198,7 @@ func TestEmptiedSeedIsInterrupted(t *testing.T) {
 			virtual.Test(t, func(t *testing.T) {
 				c := New(t, Options{Stores: 2, Configure: func(cfg *node.Config) {
 					gossiping(cfg)
-					cfg.Failover = node.Failover{Mode: node.FailoverAmongStores, JournalFileSize: 2 << 20}
+					cfg.Failover = node.Failover{Mode: options.AmongStores, JournalFileSize: 2 << 20}
 				}})
 				c.emptySeed(secondClusterID)
 				c.reconnectSeed()

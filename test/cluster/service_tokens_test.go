@@ -13,8 +13,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
@@ -191,7 +191,7 @@ func TestNodeWithoutTokens(t *testing.T) {
 		a, old := c.Node("a"), credential{c: c, name: "n", certs: issue(clientNodeRole, "n")}
 		enforce := func(value string) {
 			t.Helper()
-			if err := c.apiClientWithToken("root", "a").SetSettings(t.Context(), map[string]*string{kv.SettingEnforceAgentTokens: &value}); err != nil {
+			if err := c.apiClientWithToken("root", "a").SetSettings(t.Context(), map[string]*string{settings.EnforceAgentTokens: &value}); err != nil {
 				t.Fatal(err)
 			}
 		}

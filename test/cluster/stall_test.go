@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
@@ -81,7 +82,7 @@ func TestDataDiskHangs(t *testing.T) {
 				}})
 				// The data and side directories share one physical disk with other tests. Raise the threshold so that
 				// only the injected hang exceeds it.
-				c.set(kv.SettingUnhealthyOpThreshold, "1s")
+				c.set(settings.UnhealthyOpThreshold, "1s")
 				written := 0
 				for _, sick := range []string{c.Leader("default"), c.Follower("default")} {
 					before := c.failoverOf(sick)
@@ -189,7 +190,7 @@ func TestLeadersDiskIsNotWaitedFor(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})
-		c.set(kv.SettingUnhealthyOpThreshold, "1h") // otherwise leadership is transferred
+		c.set(settings.UnhealthyOpThreshold, "1h") // otherwise leadership is transferred
 		leader := c.Leader("default")
 		c.Data(leader).Freeze()
 		for i := range 20 {
@@ -293,7 +294,7 @@ func TestFollowersLogFails(t *testing.T) {
 				c.Put(leader, fmt.Sprint("k", i), fmt.Sprint("v", i))
 			}
 			// A log fails back only after several seconds in which no call takes half the threshold.
-			c.set(kv.SettingUnhealthyOpThreshold, "4s")
+			c.set(settings.UnhealthyOpThreshold, "4s")
 			c.awaitFailback()
 			c.awaitKeysOnAllNodes(30)
 		})
@@ -307,7 +308,7 @@ func TestFailoverOffAndOn(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Side: true})
 		leader := c.Leader("default")
-		c.set(kv.SettingUnhealthyOpThreshold, "45s")
+		c.set(settings.UnhealthyOpThreshold, "45s")
 		for _, name := range c.Names() {
 			Eventually(t, "failover off on node "+name, func() error {
 				if f := c.failoverOf(name); f.Off == "" {
@@ -337,7 +338,7 @@ func TestFailoverOffAndOn(t *testing.T) {
 			t.Fatal(err)
 		}
 		leader = c.Leader("default")
-		c.set(kv.SettingUnhealthyOpThreshold, "100ms")
+		c.set(settings.UnhealthyOpThreshold, "100ms")
 		c.Data(leader).Freeze()
 		c.Put(leader, "k1", "v1")
 		c.Thaw()
@@ -350,8 +351,8 @@ func TestZeroHedgeWritesBothDisks(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Side: true, Configure: func(cfg *node.Config) { cfg.Timing.HandOverAfter = time.Hour }})
-		c.set(kv.SettingUnhealthyOpThreshold, "1s") // only the injected hang exceeds this
-		c.set(kv.SettingHedge, "0s")
+		c.set(settings.UnhealthyOpThreshold, "1s") // only the injected hang exceeds this
+		c.set(settings.Hedge, "0s")
 		leader := c.Leader("default")
 		Eventually(t, "every log to write to both disks", func() error {
 			for _, name := range c.Names() {
@@ -366,7 +367,7 @@ func TestZeroHedgeWritesBothDisks(t *testing.T) {
 			c.Put(leader, fmt.Sprint("k", i), fmt.Sprint("v", i))
 			hang.Thaw()
 		}
-		c.set(kv.SettingHedge, "auto")
+		c.set(settings.Hedge, "auto")
 		Eventually(t, "the hedge delay to be restored", func() error {
 			if f := c.failoverOf(leader); f.HedgeNS == 0 {
 				return fmt.Errorf("%+v", f)
@@ -415,10 +416,10 @@ func TestSettingsAreCached(t *testing.T) {
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Side: true})
 		const value = "45s"
-		c.set(kv.SettingUnhealthyOpThreshold, value)
+		c.set(settings.UnhealthyOpThreshold, value)
 		Eventually(t, "the settings to be cached in the store's identity file", func() error {
 			id, err := store.Read(c.Config("a").Stores[0].Path)
-			if err == nil && id.Settings[kv.SettingUnhealthyOpThreshold] != value {
+			if err == nil && id.Settings[settings.UnhealthyOpThreshold] != value {
 				err = fmt.Errorf("the cached settings are %v", id.Settings)
 			}
 			return err
@@ -442,7 +443,7 @@ func TestSettingsFromSnapshot(t *testing.T) {
 		c := New(t, Options{Side: true, Configure: func(cfg *node.Config) {
 			cfg.Timing.SnapshotThreshold, cfg.Timing.TrailingLogs, cfg.Timing.SnapshotInterval = 20, 5, 20*time.Millisecond
 		}})
-		c.set(kv.SettingUnhealthyOpThreshold, "45s")
+		c.set(settings.UnhealthyOpThreshold, "45s")
 		for i := range 100 {
 			c.Put("a", fmt.Sprint("k", i), fmt.Sprint("v", i))
 		}

@@ -90,8 +90,8 @@ func incidents() map[string]incident {
 	return map[string]incident{
 		"a short stall": stallOf(15 * time.Second),
 		"a stall that ends in an exit, and a new disk": {begin: func(c *Cluster) ([]string, func()) {
-			c.set(kv.SettingMaxSyncDuration, "5s")
-			c.set(kv.SettingMaxSyncExit, kv.ExitIfQuorum)
+			c.set(settings.MaxSyncDuration, "5s")
+			c.set(settings.MaxSyncExit, settings.ExitIfQuorum)
 			c.Data("a").Freeze()
 			c.writeFor("c", 8*time.Second)
 			stall := c.awaitEvent(c.Node("c"), "&token=root", `"kind":"stall","node":"a"`, `"interrupted":true`)
@@ -119,7 +119,7 @@ func incidents() map[string]incident {
 		},
 		"a corrupt file": {configure: snapshotEvery(1000), begin: func(c *Cluster) ([]string, func()) {
 			c.fillFiles()
-			c.setSetting(kv.SettingScrubInterval, "2s")
+			c.setSetting(settings.ScrubInterval, "2s")
 			path := c.corrupt("a", snapshotState, flipBit)
 			return []string{`"kind":"repair","node":"a"`, path + " was found corrupt"}, func() {
 				c.awaitEvent(c.Node("c"), "&token=root", path+" was repaired")
@@ -328,7 +328,7 @@ func TestTimelinePermissions(t *testing.T) {
 			c.expectResponse(web, "GET "+api.TimelinePath+"?"+bad, "", http.StatusBadRequest, "")
 		}
 
-		c.set(kv.SettingKeyListPolicy, "true")
+		c.set(settings.KeyListPolicy, "true")
 		time.Sleep(time.Second) // virtual time, in which all servers apply it
 		if diff := cmp.Diff([]string{"node x "}, private(c.timeline(web, "&token="+appToken))); diff != "" {
 			t.Errorf("without the permission to list keys: %s", diff)

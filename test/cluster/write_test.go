@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 )
 
@@ -256,11 +257,11 @@ func TestSettingsReadYourWrites(t *testing.T) {
 		through := c.Follower("default")
 		for i := range 20 {
 			value := fmt.Sprintf("%ds", 30+i)
-			res, err := c.Node(through).Apply(t.Context(), "default", kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingMaxSyncDuration: &value}})
+			res, err := c.Node(through).Apply(t.Context(), "default", kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.MaxSyncDuration: &value}})
 			if err != nil || res.Code != kv.CodeOK {
 				t.Fatalf("%+v, %v", res, err)
 			}
-			if got := c.Node(through).Settings().Settings[kv.SettingMaxSyncDuration]; got != value {
+			if got := c.Node(through).Settings().Settings[settings.MaxSyncDuration]; got != value {
 				t.Fatalf("%s, after it was set to %s", got, value)
 			}
 		}

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
@@ -96,7 +96,7 @@ func (es *engines) mustHold(t *testing.T, script schedule.Schedule, seed uint64)
 	es.partitions = script.Cluster.Partitions()
 	es.start(t, seed, script.Cluster.Servers)
 	if script.Cluster.Scrub > 0 {
-		es.set(kv.SettingScrubInterval, script.Cluster.Scrub.String())
+		es.set(settings.ScrubInterval, script.Cluster.Scrub.String())
 	}
 	rules := judge.New(es.Journal, &stage{es: es, restart: map[string]func(){}}, script.Cluster, sampleLimits)
 	rules.Follow(script.Events)

@@ -75,7 +75,7 @@ func (e *engine) configuration(o engineOptions) engineconfig.File {
 		if e.in.scheduled != nil && !e.in.scheduled.Side {
 			f.WALFailover = "disabled"
 		}
-		f.RaftLogStore = engineconfig.RaftLogStore{WAL: engineconfig.WAL{SegmentSizeMB: 8}, Verification: engineconfig.Verification{Enabled: true, Interval: "10s"}}
+		f.RaftLogStore = options.RaftLogStore{WAL: options.WAL{SegmentSizeMB: 8}, Verification: options.Verification{Enabled: true, Interval: "10s"}}
 		if o.boltdb {
 			f.RaftLogStore.Backend = "boltdb"
 		}

@@ -15,7 +15,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
@@ -146,9 +146,9 @@ func (es *engines) slowAll(rnd *rand.Rand) {
 
 // shortenMaxSync lowers storage.max_sync_duration until restore is called.
 func (es *engines) shortenMaxSync() (restore func()) {
-	es.set(kv.SettingMaxSyncDuration, shortMaxSync.String())
+	es.set(settings.MaxSyncDuration, shortMaxSync.String())
 	es.awaitWrites("")
-	return func() { es.set(kv.SettingMaxSyncDuration, maxSyncDuration.String()) }
+	return func() { es.set(settings.MaxSyncDuration, maxSyncDuration.String()) }
 }
 
 // stallAll requires writes, and no exit, while all data disks hang for longer than the limit.
@@ -178,7 +178,7 @@ func (es *engines) damageServer(rnd *rand.Rand, stopped bool) {
 	}
 	e.damage(rnd)
 	start()
-	es.set(kv.SettingScrubInterval, scrubInterval.String())
+	es.set(settings.ScrubInterval, scrubInterval.String())
 	es.endure(2 * scrubInterval)
 	e.install("") // a start reads the files that the scrubber does not
 	es.awaitPartitions("all servers vote", processConvergeTime, es.sameVoters)

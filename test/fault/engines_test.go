@@ -23,9 +23,9 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/chance"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/faultdisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
@@ -214,7 +214,7 @@ func (es *engines) runHistory(seed uint64) {
 		es.Note("hops take %v", hop)
 		es.Count(fmt.Sprint("histories with hops of ", hop))
 	}
-	es.set(kv.SettingHedge, chance.Pick(rnd, "auto", "auto", "0s"))
+	es.set(settings.Hedge, chance.Pick(rnd, "auto", "auto", "0s"))
 	es.awaitWrites(name)
 	load := workload.Start(workload.Config{
 		Seed: seed, Prefix: name + "/", Began: es.Began, Duration: realTime, Nodes: es.endpoints, Partitions: es.partitions, Token: managementToken,

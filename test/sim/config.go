@@ -96,7 +96,7 @@ func (s *machine) listedConfigLocked(p *process) node.Config {
 func (s *machine) failover() node.Failover {
 	c := &s.w.config
 	f := node.Failover{Mode: c.Failover()}
-	if f.Mode == node.FailoverSideDisk {
+	if f.Mode == options.SideDisk {
 		f.Path = s.sideDir()
 	}
 	switch {

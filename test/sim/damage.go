@@ -9,7 +9,7 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/baddisk"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/schedule"
 )
@@ -19,7 +19,7 @@ const scrubInterval = 15 * time.Second
 
 // awaitRepair has the server read all its files, so that no damage is left for the next phase.
 func (w *world) awaitRepair(s *machine) {
-	w.set(kv.SettingScrubInterval, scrubInterval.String(), append(without(w.members(), s), s))
+	w.set(settings.ScrubInterval, scrubInterval.String(), append(without(w.members(), s), s))
 	s.restoreFiles()
 	time.Sleep(2 * scrubInterval)
 	w.stopAndWait(s, (*machine).terminate)()
@@ -30,7 +30,7 @@ func (w *world) awaitRepair(s *machine) {
 	if !repaired || !w.awaitMembers(w.members()) {
 		return
 	}
-	w.set(kv.SettingScrubInterval, w.scrubSetting(), w.members())
+	w.set(settings.ScrubInterval, w.scrubSetting(), w.members())
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.mu.damaged, s.mu.impaired = nil, time.Now()

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/judge"
 )
 
@@ -71,12 +71,12 @@ func (w *world) setUp() {
 	case !w.config.TLS: // each comparison connects all pairs of servers, and handshakes cost CPU time
 		set("consistency.hash_interval", "15s")
 	}
-	set(kv.SettingScrubInterval, w.scrubSetting())
+	set(settings.ScrubInterval, w.scrubSetting())
 	if w.config.ExitIfQuorum {
-		set(kv.SettingMaxSyncExit, kv.ExitIfQuorum)
+		set(settings.MaxSyncExit, settings.ExitIfQuorum)
 	}
 	if w.config.AlwaysHedge {
-		set(kv.SettingHedge, "0s")
+		set(settings.Hedge, "0s")
 	}
 	if !w.config.ACLs || w.discovers() { // the files enable them
 		return

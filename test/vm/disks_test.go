@@ -19,6 +19,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -138,7 +139,7 @@ func (n *node) dryRun(t *testing.T, change func(*agentapi.Spec)) string {
 	}
 	change(st.Spec)
 	result, err := n.agent.DryRun(ctx, st.Spec, nil)
-	if refusal, ok := errors.AsType[*agentapi.Error](err); ok {
+	if refusal, ok := errors.AsType[*problem.Cause](err); ok {
 		return fmt.Sprintf("%s: %v", refusal.Field, refusal)
 	}
 	if err != nil {

@@ -175,18 +175,18 @@ func TestRefuses(t *testing.T) {
 		want error
 		text string
 	}{
-		{"nothing", nil, ErrDamaged, "truncated"},
+		{"nothing", nil, checksum.ErrDamaged, "truncated"},
 		{"text", bytes.Repeat([]byte("no archive "), 20), ErrForeign, "gzip"},
 		{"another tar", pack(t, file{"etc/passwd", []byte("root")}), ErrForeign, `has "etc/passwd" where meta.json should be`},
 		{"Consul's", pack(t, file{metaName, consul}, file{stateName, []byte("\x81\xa9")}), ErrForeign, "Consul"},
 		{"newer", pack(t, file{metaName, []byte(`{"Version":3,"Format":"holdfast","Partitions":"other"}`)}), ErrVersion, "version 3"},
 		{"path traversal", pack(t, file{"../../" + metaName, consul}), ErrForeign, "../../meta.json"},
 		{"a huge meta.json", pack(t, file{metaName, make([]byte, 8<<20)}), ErrForeign, "8388608 bytes"},
-		{"larger than declared", withState(t, make([]byte, 8<<20), Partition{Name: "p", Size: 1}), ErrDamaged, "state.bin has"},
-		{"zeros", withState(t, make([]byte, 8<<20), Partition{Name: "p", Size: 8 << 20, Keys: 1}), ErrDamaged, "key 0"},
-		{"a key of a gigabyte", withState(t, []byte{0x80, 0x80, 0x80, 0x80, 0x04, 0}, Partition{Name: "p", Size: 6, Keys: 1}), ErrDamaged, "declares"},
-		{"fewer keys", withState(t, nil, Partition{Name: "p", Keys: gb}), ErrDamaged, "has 0 keys"},
-		{"negative size", withState(t, nil, Partition{Name: "p", Size: -1}), ErrDamaged, "inconsistent"},
+		{"larger than declared", withState(t, make([]byte, 8<<20), Partition{Name: "p", Size: 1}), checksum.ErrDamaged, "state.bin has"},
+		{"zeros", withState(t, make([]byte, 8<<20), Partition{Name: "p", Size: 8 << 20, Keys: 1}), checksum.ErrDamaged, "key 0"},
+		{"a key of a gigabyte", withState(t, []byte{0x80, 0x80, 0x80, 0x80, 0x04, 0}, Partition{Name: "p", Size: 6, Keys: 1}), checksum.ErrDamaged, "declares"},
+		{"fewer keys", withState(t, nil, Partition{Name: "p", Keys: gb}), checksum.ErrDamaged, "has 0 keys"},
+		{"negative size", withState(t, nil, Partition{Name: "p", Size: -1}), checksum.ErrDamaged, "inconsistent"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			var before, after runtime.MemStats

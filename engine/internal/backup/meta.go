@@ -14,8 +14,6 @@ import (
 
 // Errors that Read wraps.
 var (
-	// ErrDamaged means that the file is corrupt or truncated.
-	ErrDamaged = checksum.ErrDamaged
 	// ErrForeign means that the file is not a Holdfast archive.
 	ErrForeign = errors.New("not a Holdfast archive")
 	// ErrVersion means that a newer version of Holdfast wrote the archive.
@@ -115,20 +113,20 @@ func parseMeta(b []byte) (Meta, error) {
 	}
 	var m Meta
 	if err := json.Unmarshal(b, &m); err != nil {
-		return Meta{}, fmt.Errorf("%w: cannot parse its meta.json: %w", ErrDamaged, err)
+		return Meta{}, fmt.Errorf("%w: cannot parse its meta.json: %w", checksum.ErrDamaged, err)
 	}
 	size := int64(0)
 	names := map[string]bool{}
 	for _, p := range m.Partitions {
 		if p.Size < 0 || p.Keys < 0 || p.Rows < 0 || p.RowBytes < 0 || p.RowBytes > p.Size || p.CatalogRows < 0 || p.CatalogRows > p.Rows || p.CatalogBytes < 0 || p.CatalogBytes > p.RowBytes ||
 			p.ACLRows < 0 || p.QueryRows < 0 || p.ACLRows > p.CatalogRows-p.QueryRows || p.ACLBytes < 0 || p.QueryBytes < 0 || p.ACLBytes > p.CatalogBytes-p.QueryBytes || p.Size > m.Size-size || names[p.Name] {
-			return Meta{}, fmt.Errorf("%w: its meta.json is inconsistent for the partition %.40q", ErrDamaged, p.Name)
+			return Meta{}, fmt.Errorf("%w: its meta.json is inconsistent for the partition %.40q", checksum.ErrDamaged, p.Name)
 		}
 		size += p.Size
 		names[p.Name] = true
 	}
 	if len(m.Partitions) == 0 || size != m.Size || head.Version < firstVersion {
-		return Meta{}, fmt.Errorf("%w: its meta.json is inconsistent", ErrDamaged)
+		return Meta{}, fmt.Errorf("%w: its meta.json is inconsistent", checksum.ErrDamaged)
 	}
 	return m, nil
 }

@@ -65,9 +65,9 @@ func Read(r io.Reader, v Visitor) (*Meta, error) {
 	// No data may follow the tar stream. Reading to EOF also verifies the seal.
 	switch n, err := io.ReadFull(zip, make([]byte, 1)); {
 	case n > 0:
-		return nil, fmt.Errorf("%w: unexpected data after its last file", ErrDamaged)
+		return nil, fmt.Errorf("%w: unexpected data after its last file", checksum.ErrDamaged)
 	case !errors.Is(err, io.EOF):
-		return nil, classifyError(u, err, ErrDamaged)
+		return nil, classifyError(u, err, checksum.ErrDamaged)
 	}
 	return m, nil
 }
@@ -98,7 +98,7 @@ func ReadFile(f io.ReadSeeker, v Visitor) (*Meta, error) {
 // cause is known.
 func classifyError(u *checksum.Reader, err, class error) error {
 	switch {
-	case errors.Is(err, ErrDamaged), u.Failed() != nil:
+	case errors.Is(err, checksum.ErrDamaged), u.Failed() != nil:
 		return err
 	case errors.Is(err, io.EOF), errors.Is(err, io.ErrUnexpectedEOF):
 		return fmt.Errorf("%w: it is truncated", class)
@@ -131,17 +131,17 @@ func (a *unarchiver) all(v Visitor) (*Meta, error) {
 		return nil, err
 	}
 	want := a.sums
-	sums, err := a.small(sumsName, ErrDamaged)
+	sums, err := a.small(sumsName, checksum.ErrDamaged)
 	if err != nil {
 		return nil, err
 	}
 	if string(sums) != want {
-		return nil, fmt.Errorf("%w: its files do not match the checksums in its %s", ErrDamaged, sumsName)
+		return nil, fmt.Errorf("%w: its files do not match the checksums in its %s", checksum.ErrDamaged, sumsName)
 	}
 	if h, err := a.tar.Next(); err == nil {
-		return nil, fmt.Errorf("%w: it has an unexpected file %.80q", ErrDamaged, h.Name)
+		return nil, fmt.Errorf("%w: it has an unexpected file %.80q", checksum.ErrDamaged, h.Name)
 	} else if !errors.Is(err, io.EOF) {
-		return nil, classifyError(a.end, err, ErrDamaged)
+		return nil, classifyError(a.end, err, checksum.ErrDamaged)
 	}
 	return &m, nil
 }
@@ -178,12 +178,12 @@ func (a *unarchiver) small(name string, class error) ([]byte, error) {
 
 // state reads the keys.
 func (a *unarchiver) state(m *Meta, v Visitor) error {
-	size, err := a.next(stateName, ErrDamaged)
+	size, err := a.next(stateName, checksum.ErrDamaged)
 	if err != nil {
 		return err
 	}
 	if size != m.Size {
-		return fmt.Errorf("%w: its %s has %d bytes, but %d according to its %s", ErrDamaged, stateName, size, m.Size, metaName)
+		return fmt.Errorf("%w: its %s has %d bytes, but %d according to its %s", checksum.ErrDamaged, stateName, size, m.Size, metaName)
 	}
 	sum := sha256.New()
 	r := io.TeeReader(a.tar, sum)
@@ -197,7 +197,7 @@ func (a *unarchiver) state(m *Meta, v Visitor) error {
 				break
 			}
 			if err != nil {
-				return classifyError(a.end, err, ErrDamaged)
+				return classifyError(a.end, err, checksum.ErrDamaged)
 			}
 			if e.Key == "" {
 				rows++
@@ -212,7 +212,7 @@ func (a *unarchiver) state(m *Meta, v Visitor) error {
 			}
 		}
 		if n != p.Keys || rows != p.Rows {
-			return fmt.Errorf("%w: the partition %q has %d keys and %d other rows, but %d and %d according to its %s", ErrDamaged, p.Name, n, rows, p.Keys, p.Rows, metaName)
+			return fmt.Errorf("%w: the partition %q has %d keys and %d other rows, but %d and %d according to its %s", checksum.ErrDamaged, p.Name, n, rows, p.Keys, p.Rows, metaName)
 		}
 	}
 	a.sums += sumLine(sum, stateName)

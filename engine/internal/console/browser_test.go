@@ -34,6 +34,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/console"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
@@ -238,7 +239,7 @@ func TestBrowserNode(t *testing.T) {
 	// A busy disk must not count as hanging either.
 	threshold := "1s"
 	if _, err := c.Node(leader).Apply(t.Context(), "default", kv.Command{Op: kv.OpSettings,
-		Settings: map[string]*string{kv.SettingUnhealthyOpThreshold: &threshold}}); err != nil {
+		Settings: map[string]*string{settings.UnhealthyOpThreshold: &threshold}}); err != nil {
 		t.Fatal(err)
 	}
 	load, stop := context.WithCancel(t.Context())

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
@@ -32,7 +33,7 @@ func TestBrowserScreenshot(t *testing.T) {
 	leader := c.Leader("default")
 	threshold := "1s" // a busy disk must not count as hanging
 	if _, err := c.Node(leader).Apply(t.Context(), "default", kv.Command{Op: kv.OpSettings,
-		Settings: map[string]*string{kv.SettingUnhealthyOpThreshold: &threshold}}); err != nil {
+		Settings: map[string]*string{settings.UnhealthyOpThreshold: &threshold}}); err != nil {
 		t.Fatal(err)
 	}
 	for i := range 200 {

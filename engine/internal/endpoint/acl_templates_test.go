@@ -11,6 +11,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
 )
 
@@ -80,12 +81,12 @@ func TestReadableSecrets(t *testing.T) {
 	g := startGuarded(t, "deny")
 	set := func(value *string) {
 		t.Helper()
-		if res, err := g.access.Apply(t.Context(), "default", kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingSecretStorage: value}}); err != nil || !res.OK {
+		if res, err := g.access.Apply(t.Context(), "default", kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.SecretStorage: value}}); err != nil || !res.OK {
 			t.Fatal(res, err)
 		}
 	}
 	earlier := g.made("PUT /v1/acl/token", g.first, "")
-	set(new(kv.SecretsReadable))
+	set(new(settings.SecretsReadable))
 	token, reader := g.made("PUT /v1/acl/token", g.first, ""), g.token("reader", everything("write", "read"))
 	var query struct{ ID string }
 	if err := json.Unmarshal([]byte(g.do("POST /v1/query", `{"Name": "db", "Token": "`+token.SecretID+`", "Service": {"Service": "db"}}`)), &query); err != nil {
@@ -114,6 +115,6 @@ func TestReadableSecrets(t *testing.T) {
 	set(nil)
 	g.wants("PUT "+path, g.first, `{"Description": "updated"}`, http.StatusOK, "hidden")
 	expect(g.first, false)
-	set(new(kv.SecretsReadable))
+	set(new(settings.SecretsReadable))
 	expect(g.first, true)
 }

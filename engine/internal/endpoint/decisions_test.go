@@ -14,7 +14,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/revocation"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // set changes a boolean cluster setting.
@@ -134,15 +135,15 @@ func TestDecisions(t *testing.T) {
 			if tc.manages {
 				token = g.manager(rules(tc.rules))
 			}
-			g.set(kv.SettingKeyListPolicy, !enabled)
+			g.set(settings.KeyListPolicy, !enabled)
 			g.call("GET /v1/kv/k", token, "") // caches the identity
-			g.set(kv.SettingKeyListPolicy, enabled)
+			g.set(settings.KeyListPolicy, enabled)
 
 			status, body := g.call(ids.Replace(tc.request), token, tc.body)
 			got := status == http.StatusOK && strings.Contains(body, ids.Replace(tc.shows))
 			if want := tc.want == always || tc.want == lost && !enabled; got != want {
 				t.Errorf("%s = %t, default %s, %s: %s %s: allowed %t, want %t: %d %.200s",
-					kv.SettingKeyListPolicy, enabled, tc.policy, tc.rules, tc.request, tc.body, got, want, status, body)
+					settings.KeyListPolicy, enabled, tc.policy, tc.rules, tc.request, tc.body, got, want, status, body)
 			}
 		}
 	}
@@ -153,14 +154,14 @@ func TestSettingEndsBlockingQueries(t *testing.T) {
 	for _, anonymous := range []bool{false, true} {
 		synctest.Test(t, func(t *testing.T) {
 			g := startGuarded(t, "deny")
-			g.set(kv.SettingKeyListPolicy, false)
+			g.set(settings.KeyListPolicy, false)
 			g.do("PUT /v1/kv/app/hidden", "x")
 			token := g.token("p", rules("key_prefix app/ read"))
 			if anonymous {
 				token = ""
 				g.do("PUT /v1/acl/token/"+acl.AnonymousID, `{"Policies": [{"Name": "p"}]}`)
 			}
-			time.AfterFunc(time.Minute, func() { g.set(kv.SettingKeyListPolicy, true) })
+			time.AfterFunc(time.Minute, func() { g.set(settings.KeyListPolicy, true) })
 			start := time.Now()
 			status, body := g.call(request, token, "")
 			if late := time.Since(start) - time.Minute; status != http.StatusForbidden || strings.Contains(body, "hidden") || late < 0 || late > revocation.Interval {
@@ -179,7 +180,7 @@ func TestExpandedTokenCarriesExactRules(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &expanded); err != nil {
 		t.Fatal(err)
 	}
-	if id := expanded.Identity(); id.May(acl.Service, "vault", acl.Write) || !id.May(acl.Service, "web", acl.Write) {
+	if id := expanded.Identity(); id.May(aclrules.Service, "vault", aclrules.Write) || !id.May(aclrules.Service, "web", aclrules.Write) {
 		t.Errorf("wrong decision from %s", body)
 	}
 	if !strings.Contains(body, `"ExactRules":true`) {

@@ -28,6 +28,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/endpointtest"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 const filteredHeader = "X-Consul-Results-Filtered-By-ACLs"
@@ -382,7 +383,7 @@ func TestInvalidListParameters(t *testing.T) {
 		g.expect("DELETE /v1/kv/a?recurse&"+query, g.first, "", http.StatusBadRequest, "")
 	}
 	g.do("GET /v1/kv/a", "")
-	g.write(kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingKeyListPolicy: new("true")}})
+	g.write(kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.KeyListPolicy: new("true")}})
 	reader := g.token("reader", `key_prefix "" { policy = "read" }`)
 	for _, query := range []string{"recurse", "recurse&since=0", "keys&limit=1"} {
 		g.expect("GET /v1/kv/a?"+query, reader, "", http.StatusForbidden, "")

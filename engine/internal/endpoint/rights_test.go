@@ -23,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/wiring"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // access implements authz.Access on top of an in-memory backend.
@@ -35,7 +36,7 @@ type access struct {
 
 func (a *access) On() (on, allows bool) {
 	s := a.Settings().Settings
-	return s[kv.SettingACL] == "true", s[kv.SettingACLDefault] == "allow"
+	return s[settings.ACL] == "true", s[settings.ACLDefault] == "allow"
 }
 func (a *access) Settled(context.Context) error { return nil }
 func (a *access) Again() (uint64, func())       { return a.again, func() { a.again = 0 } }
@@ -73,7 +74,7 @@ func startGuardedAt(t testing.TB, policy string, level uint64) *guarded {
 	b := newBackend()
 	for _, cmd := range []kv.Command{
 		{Op: kv.OpLevel, Index: level},
-		{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingACL: new("true"), kv.SettingACLDefault: &policy}},
+		{Op: kv.OpSettings, Settings: map[string]*string{settings.ACL: new("true"), settings.ACLDefault: &policy}},
 	} {
 		if res, err := b.Apply(t.Context(), "default", cmd); err != nil || !res.OK {
 			t.Fatal(res, err)

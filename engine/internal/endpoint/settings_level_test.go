@@ -8,12 +8,12 @@ import (
 	"net/http"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 func TestSettingOfALaterLevelAdvisesTheUpgrade(t *testing.T) {
-	g := startGuardedAt(t, "deny", kv.Level9)
+	g := startGuardedAt(t, "deny", formatlevel.V9)
 	history := fmt.Sprintf(`%q: "true"`, settings.History)
 	for change, want := range map[string]string{
 		history:                             "requires format level 14: once all servers are upgraded, run `holdfast operator level -raise`",

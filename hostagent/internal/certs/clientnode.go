@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // exportRefusal returns why the CA key must not be exported to a node, or an empty string. Only the sender's own spec
@@ -45,7 +46,7 @@ func (m *Manager) TrustCAs(ctx context.Context, b agentapi.PKIBundle) (agentapi.
 	const what = "the CAs were not installed"
 	return m.changePKI(ctx, what, func() error {
 		if spec := m.host.Spec(); spec != nil && !spec.IsClient() {
-			return &agentapi.Error{What: what, Why: "this node is a server, and would lose the CA key", Next: "Use POST /v1/pki/import for servers."}
+			return &problem.Cause{What: what, Why: "this node is a server, and would lose the CA key", Next: "Use POST /v1/pki/import for servers."}
 		}
 		o, err := m.owner(b.Cluster, b.Node)
 		if err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // SetExternalCertificates serves the method of that name in agentapi.ExternalCA.
@@ -26,7 +27,7 @@ func (m *Manager) SetExternalCertificates(ctx context.Context, e agentapi.Extern
 	case e.Stage == agentapi.ExternalUse, e.Stage == agentapi.ExternalComplete:
 		_, err = m.changePKI(ctx, what, func() error { return m.keyring.SetExternal(files, e.Stage != agentapi.ExternalComplete) })
 	case e.Stage != agentapi.ExternalCheck:
-		err = &agentapi.Error{What: what, Why: fmt.Sprintf("stage = %q: unknown", e.Stage), Next: "Use check, trust, use or complete.", Field: "stage"}
+		err = &problem.Cause{What: what, Why: fmt.Sprintf("stage = %q: unknown", e.Stage), Next: "Use check, trust, use or complete.", Field: "stage"}
 	}
 	return agentapi.ExternalResult{OtherCAs: m.keyring.TrustsOthers(files.CA)}, err
 }
@@ -85,7 +86,7 @@ func (m *Manager) held() (pki.Held, error) {
 // certifyExternal gives the engine the external certificates. The caller holds the agent's turn semaphore.
 func (m *Manager) certifyExternal(ctx context.Context, spec *agentapi.Spec) error {
 	if !m.keyring.IsExternal() {
-		return &agentapi.Error{What: "the node has no certificate", Why: "its spec names an external CA, and it has received no certificate of that CA",
+		return &problem.Cause{What: "the node has no certificate", Why: "its spec names an external CA, and it has received no certificate of that CA",
 			Next: "Apply the cluster with tls_certificates, or use POST /v1/pki/external.", Field: "tls.external_ca"}
 	}
 	return m.deliverCertificates(ctx, spec)

@@ -13,12 +13,13 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 const noCANext = "Import the CA from another server, or create it: terraform apply and holdfast tls rotate do either as needed."
 
 // Reconcile ensures that the node has a certificate that matches its spec, and that the engine has a copy. The caller
-// holds the agent's turn semaphore. Any error is an *agentapi.Error.
+// holds the agent's turn semaphore. Any error is an *problem.Cause.
 func (m *Manager) Reconcile(ctx context.Context, spec *agentapi.Spec) error {
 	if spec.TLS == nil {
 		return nil
@@ -39,17 +40,17 @@ func (m *Manager) certify(ctx context.Context, spec *agentapi.Spec, held pki.Hel
 	case m.isExternal(spec):
 		return m.certifyExternal(ctx, spec)
 	case len(held.CAs) == 0:
-		return &agentapi.Error{What: what, Why: "the cluster's CA is not on this node", Next: noCANext}
+		return &problem.Cause{What: what, Why: "the cluster's CA is not on this node", Next: noCANext}
 	case held.Cluster != spec.Cluster.ID:
-		return &agentapi.Error{What: what, Why: fmt.Sprintf("its CA belongs to cluster %s, but the spec is for %s", held.Cluster, spec.Cluster.ID),
+		return &problem.Cause{What: what, Why: fmt.Sprintf("its CA belongs to cluster %s, but the spec is for %s", held.Cluster, spec.Cluster.ID),
 			Next: "Move " + string(m.keyring.Dir()) + " elsewhere, and import the CA from the cluster's servers.", Field: "cluster.id"}
 	case held.Node != spec.Node:
-		return &agentapi.Error{What: what, Why: fmt.Sprintf("its CA was installed for node %q, but the spec is for %q", held.Node, spec.Node),
+		return &problem.Cause{What: what, Why: fmt.Sprintf("its CA was installed for node %q, but the spec is for %q", held.Node, spec.Node),
 			Next: "Move " + string(m.keyring.Dir()) + " elsewhere, and import the CA from the cluster's servers.", Field: "node"}
 	case needsSigner(spec, held) && held.Leaf == nil:
-		return &agentapi.Error{What: what, Why: "a server must sign the certificate of a client node: " + due(spec, held, time.Now()), Next: "Apply the cluster, or run holdfast tls rotate."}
+		return &problem.Cause{What: what, Why: "a server must sign the certificate of a client node: " + due(spec, held, time.Now()), Next: "Apply the cluster, or run holdfast tls rotate."}
 	case !spec.IsClient() && !held.CAKey && held.Leaf != nil && pki.IsClientNode(held.Leaf):
-		return &agentapi.Error{What: what, Why: "the spec is for a server, but the node has a client node certificate and no CA key", Next: noCANext}
+		return &problem.Cause{What: what, Why: "the spec is for a server, but the node has a client node certificate and no CA key", Next: noCANext}
 	}
 	now := time.Now()
 	if why := due(spec, held, now); why != "" && !needsSigner(spec, held) {

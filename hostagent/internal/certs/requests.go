@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // PKI serves the method of that name in agentapi.Backend. It probes the engine for the certificates in use.
@@ -41,10 +42,10 @@ func (m *Manager) MakeCA(ctx context.Context, ca agentapi.NewCA) (agentapi.PKI, 
 func (m *Manager) ExportPKIToServer(server string, to []string) (agentapi.PKIBundle, error) {
 	const what = "the CA was not exported"
 	if why, next := exportRefusal(m.host.Spec(), server, len(to)); why != "" {
-		return agentapi.PKIBundle{}, &agentapi.Error{What: what, Why: why, Next: next, Field: "server"}
+		return agentapi.PKIBundle{}, &problem.Cause{What: what, Why: why, Next: next, Field: "server"}
 	}
 	if len(to) == 0 {
-		return agentapi.PKIBundle{}, &agentapi.Error{What: what, Why: "recipients: empty", Next: "Specify the public key of each recipient node, as shown by GET /v1/pki on that node.", Field: "recipients"}
+		return agentapi.PKIBundle{}, &problem.Cause{What: what, Why: "recipients: empty", Next: "Specify the public key of each recipient node, as shown by GET /v1/pki on that node.", Field: "recipients"}
 	}
 	o, x, err := m.keyring.Export(time.Now(), to...)
 	if err != nil {
@@ -61,7 +62,7 @@ func (m *Manager) ExportPKIToServer(server string, to []string) (agentapi.PKIBun
 func (m *Manager) ImportPKI(ctx context.Context, b agentapi.PKIBundle) (agentapi.PKI, error) {
 	return m.changePKI(ctx, "the CA was not imported", func() error {
 		if m.host.Spec().IsClient() {
-			return &agentapi.Error{What: "the CA was not imported", Why: "this node is a client node, and must not have the CA key", Next: "Use POST /v1/pki/trust for client nodes."}
+			return &problem.Cause{What: "the CA was not imported", Why: "this node is a client node, and must not have the CA key", Next: "Use POST /v1/pki/trust for client nodes."}
 		}
 		o, err := m.owner(b.Cluster, b.Node)
 		if err != nil {
@@ -76,7 +77,7 @@ func (m *Manager) IssueCertificate(ctx context.Context) (agentapi.PKI, error) {
 	return m.changePKI(ctx, "no certificate was issued", func() error {
 		spec := m.host.Spec()
 		if spec == nil || spec.TLS == nil {
-			return &agentapi.Error{What: "no certificate was issued", Why: "the node has no spec with tls to specify the hosts", Next: "Send one with PUT /v1/spec, which issues the certificate."}
+			return &problem.Cause{What: "no certificate was issued", Why: "the node has no spec with tls to specify the hosts", Next: "Send one with PUT /v1/spec, which issues the certificate."}
 		}
 		return m.keyring.Issue(certificateHosts(spec), spec.TLS.Rotation, time.Now())
 	})
@@ -96,7 +97,7 @@ func (m *Manager) ForgetCAs(ctx context.Context) (agentapi.PKI, error) {
 				return m.keyring.Forget(time.Now())
 			}
 		}
-		return &agentapi.Error{What: "no CA was retired", Why: behind, Next: "Wait until GET /v1/pki reports that the node is no longer behind."}
+		return &problem.Cause{What: "no CA was retired", Why: behind, Next: "Wait until GET /v1/pki reports that the node is no longer behind."}
 	})
 }
 
@@ -104,11 +105,11 @@ func (m *Manager) ForgetCAs(ctx context.Context) (agentapi.PKI, error) {
 func (m *Manager) SignClientCertificate(r agentapi.ClientCertificateRequest) (signed agentapi.ClientCertificate, err error) {
 	const what = "the request was not signed"
 	if m.isExternal(m.host.Spec()) {
-		return signed, &agentapi.Error{What: what, Why: "the cluster uses an external CA", Next: "Issue the certificate with that CA."}
+		return signed, &problem.Cause{What: what, Why: "the cluster uses an external CA", Next: "Issue the certificate with that CA."}
 	}
 	ttl, err := time.ParseDuration(r.TTL)
 	if err != nil {
-		return signed, &agentapi.Error{What: what, Why: fmt.Sprintf("ttl = %q: not a duration", r.TTL), Next: "Use a number and a unit, such as 24h.", Field: "ttl"}
+		return signed, &problem.Cause{What: what, Why: fmt.Sprintf("ttl = %q: not a duration", r.TTL), Next: "Use a number and a unit, such as 24h.", Field: "ttl"}
 	}
 	cert, err := m.keyring.SignClient([]byte(r.Request), r.Name, time.Now(), ttl)
 	if err != nil {
@@ -159,7 +160,7 @@ func (m *Manager) owner(c agentapi.Cluster, node string) (pki.Owner, error) {
 			{"cluster.id", spec.Cluster.ID, c.ID}, {"cluster.name", spec.Cluster.Name, c.Name}, {"node", spec.Node, node},
 		} {
 			if f.is != f.got {
-				return pki.Owner{}, &agentapi.Error{What: "the certificates are refused", Why: fmt.Sprintf("%s = %q: this node has %q", f.field, f.got, f.is),
+				return pki.Owner{}, &problem.Cause{What: "the certificates are refused", Why: fmt.Sprintf("%s = %q: this node has %q", f.field, f.got, f.is),
 					Next: "Send them to the node that they were issued for.", Field: f.field}
 			}
 		}
@@ -203,12 +204,12 @@ func fingerprintOf(c *agentapi.Certificate) string {
 	return c.Fingerprint
 }
 
-// refusedPKI converts a certificate error to an *agentapi.Error.
+// refusedPKI converts a certificate error to an *problem.Cause.
 func refusedPKI(what string, err error) error {
-	if _, ok := errors.AsType[*agentapi.Error](err); ok {
+	if _, ok := errors.AsType[*problem.Cause](err); ok {
 		return err
 	}
-	e := &agentapi.Error{What: what, Why: err.Error(), Next: "See the error; it is safe to retry."}
+	e := &problem.Cause{What: what, Why: err.Error(), Next: "See the error; it is safe to retry."}
 	if r, ok := errors.AsType[*pki.Refusal](err); ok {
 		e.Next, e.Field = r.Next, r.Field
 	}

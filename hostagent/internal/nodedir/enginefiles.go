@@ -13,8 +13,8 @@ import (
 	"syscall"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 )
 
@@ -64,7 +64,7 @@ func (f EngineFiles) CheckForeign(known bool) error {
 	if _, err := os.Lstat(path); known || errors.Is(err, os.ErrNotExist) {
 		return nil
 	}
-	return &agentapi.Error{What: "the node spec is refused", Why: path + " exists, but this agent did not write it",
+	return &problem.Cause{What: "the node spec is refused", Why: path + " exists, but this agent did not write it",
 		Next: "Find out which engine it belongs to, and rename it. This step changed nothing."}
 }
 

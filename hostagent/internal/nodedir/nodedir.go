@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/supervise"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/filelock"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 )
 
@@ -97,9 +98,9 @@ func NewRecord[T any](name string, format func(*T) *int) Record[T] {
 func (r Record[T]) Load(dir string) (v T, found bool, err error) {
 	switch v, found, err = r.File.Load(dir); {
 	case errors.Is(err, statefile.ErrMalformed):
-		return v, false, &agentapi.Error{What: "the agent cannot read its saved state", Why: err.Error(), Next: "Restore the file, or rename it and send the spec again.", Err: err}
+		return v, false, &problem.Cause{What: "the agent cannot read its saved state", Why: err.Error(), Next: "Restore the file, or rename it and send the spec again.", Err: err}
 	case errors.Is(err, statefile.ErrVersion):
-		return v, false, &agentapi.Error{What: "the agent cannot read the state of another version", Why: err.Error(), Next: "Use the holdfast binary that wrote it, or a newer one.", Err: err}
+		return v, false, &problem.Cause{What: "the agent cannot read the state of another version", Why: err.Error(), Next: "Use the holdfast binary that wrote it, or a newer one.", Err: err}
 	}
 	return v, found, err
 }
@@ -114,7 +115,7 @@ func Lock(dir string) (*os.File, error) {
 	if other, found, _ := process.Load(dir); found { // only for the message
 		who = fmt.Sprintf(", pid %d on %s", other.PID, other.Socket)
 	}
-	return nil, &agentapi.Error{What: "the agent cannot start on " + dir, Why: "another agent has locked it" + who,
+	return nil, &problem.Cause{What: "the agent cannot start on " + dir, Why: "another agent has locked it" + who,
 		Next: "Use that agent, or stop it first; its engine keeps running."}
 }
 

@@ -18,6 +18,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/observer"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Node is the agent as observers use it. It must be safe for concurrent use.
@@ -102,19 +103,19 @@ func redactProblems(all []agentapi.Problem) []agentapi.Problem {
 }
 
 func refuse(w http.ResponseWriter, r *http.Request) {
-	write(w, http.StatusForbidden, &agentapi.Error{What: fmt.Sprintf("%s %s is refused", r.Method, r.URL.Path),
+	write(w, http.StatusForbidden, &problem.Cause{What: fmt.Sprintf("%s %s is refused", r.Method, r.URL.Path),
 		Why: "a key in observer_keys can neither change a node nor read its secrets", Next: "Use an operator's credentials, without read_only."})
 }
 
 func respond(w http.ResponseWriter, v any, err error) {
-	e, known := errors.AsType[*agentapi.Error](err)
+	e, known := errors.AsType[*problem.Cause](err)
 	switch {
 	case err == nil:
 		write(w, http.StatusOK, v)
 	case known:
-		write(w, http.StatusUnprocessableEntity, &agentapi.Error{What: e.What, Why: e.Problem().Why, Next: e.Next, Field: e.Field})
+		write(w, http.StatusUnprocessableEntity, &problem.Cause{What: e.What, Why: e.Problem().Why, Next: e.Next, Field: e.Field})
 	default:
-		write(w, http.StatusInternalServerError, &agentapi.Error{What: "the agent failed", Why: err.Error(), Next: "See the agent's log."})
+		write(w, http.StatusInternalServerError, &problem.Cause{What: "the agent failed", Why: err.Error(), Next: "See the agent's log."})
 	}
 }
 

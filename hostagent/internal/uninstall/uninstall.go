@@ -71,7 +71,7 @@ type Removal struct {
 	Disks       func(*agentapi.Spec) []disk.Disk
 	Directories func(*agentapi.Spec) []layout.Want
 	// Refusal converts the refusals of those disks to an error that uses the spec's field names.
-	Refusal func(...*disk.Refusal) *agentapi.Error
+	Refusal func(...*disk.Refusal) *problem.Cause
 }
 
 // Run removes the node. See agent.Remove for what is deleted and what is kept.
@@ -145,7 +145,7 @@ func (r Removal) Run(ctx context.Context) error {
 }
 
 func (r Removal) refuse(why, next string) error {
-	return &agentapi.Error{What: "the node was not removed", Why: why, Next: next, Field: "cluster-id"}
+	return &problem.Cause{What: "the node was not removed", Why: why, Next: next, Field: "cluster-id"}
 }
 
 // records checks that the node belongs to the cluster and returns its spec, or nil if it has no spec.

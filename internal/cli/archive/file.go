@@ -12,9 +12,9 @@ import (
 	"os"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -56,7 +56,7 @@ func (f *IdentityFile) Decrypt(snapshot *os.File) (*io.SectionReader, error) {
 	}
 	plain, err := backupcrypt.DecryptFile(snapshot, id)
 	if errors.Is(err, backupcrypt.ErrNoIdentity) {
-		return nil, &agentapi.Error{What: snapshot.Name() + " cannot be read", Why: err.Error(), Next: "Specify its age identity with -identity-file.", Err: err}
+		return nil, &problem.Cause{What: snapshot.Name() + " cannot be read", Why: err.Error(), Next: "Specify its age identity with -identity-file.", Err: err}
 	}
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", snapshot.Name(), err)

@@ -13,9 +13,9 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 var catalogDeregisterCommand = command.Command{
@@ -115,7 +115,7 @@ func explainUnknownService(ctx context.Context, c *api.Client, id string, refusa
 	if !ok || answer.Status != http.StatusNotFound {
 		return refusal
 	}
-	explained := &agentapi.Error{
+	explained := &problem.Cause{
 		What: "the queried node has no service with the ID " + id, Why: strings.TrimSpace(answer.Body), Err: refusal,
 		Next: "Run the command on the node that registered the service. For an external service, use `holdfast catalog deregister`.",
 	}

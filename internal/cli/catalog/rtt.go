@@ -12,8 +12,8 @@ import (
 	"github.com/hashicorp/serf/coordinate"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 var rttCommand = command.Command{
@@ -58,7 +58,7 @@ to the queried node.
 			var ends [2]*coordinate.Coordinate
 			for i, node := range args {
 				if ends[i] = coordinateOf(all, node); ends[i] == nil {
-					return &agentapi.Error{What: fmt.Sprintf("no coordinates are known for node %q", node), Why: "the queried node has no measurements for it", Next: nodesKnown(all)}
+					return &problem.Cause{What: fmt.Sprintf("no coordinates are known for node %q", node), Why: "the queried node has no measurements for it", Next: nodesKnown(all)}
 				}
 			}
 			if !ends[0].IsCompatibleWith(ends[1]) {

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile/hcltext"
 )
@@ -157,7 +158,7 @@ func readServices(env *command.Env, files []string) (all []serviceFile, err erro
 			err = fmt.Errorf("%s: %w", file, err)
 		}
 		if err != nil {
-			return nil, &agentapi.Error{What: "no service was registered or deregistered", Why: err.Error(), Next: "Correct the file."}
+			return nil, &problem.Cause{What: "no service was registered or deregistered", Why: err.Error(), Next: "Correct the file."}
 		}
 		all = append(all, some...)
 	}

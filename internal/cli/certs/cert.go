@@ -18,9 +18,9 @@ import (
 	"time"
 	"uuid"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 const certHelp = `Create the certificates for mutual TLS between servers, and between clients and servers. The files
@@ -102,7 +102,7 @@ func (f *certFiles) signer() (pki.Dir, *pki.CA, error) {
 func (f *certFiles) refuseOverwriting(paths ...string) error {
 	for _, p := range paths {
 		if pki.Exists(p) && !f.overwrite {
-			return &agentapi.Error{What: "nothing was created", Why: p + " already exists", Next: "Use --overwrite to replace it, or specify another --certs-dir."}
+			return &problem.Cause{What: "nothing was created", Why: p + " already exists", Next: "Use --overwrite to replace it, or specify another --certs-dir."}
 		}
 	}
 	return nil

@@ -25,6 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/subprocess"
 )
 
@@ -109,7 +110,7 @@ func queryAgents(ctx context.Context, list []agentEndpoint) (*clusterNodes, erro
 	nodes := map[string]bool{} // names of all nodes in the specs
 	for i, r := range list {
 		st, err := answers[i], errs[i]
-		if err != nil && (r.name == "" || !errors.Is(err, agentapi.ErrUnreachable)) {
+		if err != nil && (r.name == "" || !errors.Is(err, problem.ErrAgentUnreachable)) {
 			return nil, fmt.Errorf("%s: %w", r.where, err)
 		}
 		name := cmp.Or(r.name, st.Node)

@@ -17,9 +17,9 @@ import (
 	"software.sslmate.com/src/go-pkcs12"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // maxPasswordFile is the size limit of -password-file, in bytes.
@@ -86,7 +86,7 @@ func (x *pkcs12Export) run(env *command.Env) error {
 		return err
 	}
 	if bundle.Self.Role == pki.Node {
-		return &agentapi.Error{What: "nothing was created", Why: x.from.Cert + " identifies a node, whose key must stay on that node",
+		return &problem.Cause{What: "nothing was created", Why: x.from.Cert + " identifies a node, whose key must stay on that node",
 			Next: "Issue a certificate for the browser with holdfast cert create-client."}
 	}
 	password, err := x.password(env)

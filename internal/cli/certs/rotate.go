@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/rotation"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 const tlsHelp = `Inspect and rotate the certificates of a cluster whose nodes have host agents. Without agents, use
@@ -136,7 +137,7 @@ func (r *rotateRun) run(ctx context.Context, dry bool) error {
 		fmt.Fprintln(r.env.Stdout, "nothing to do")
 	}
 	if err != nil {
-		return &agentapi.Error{What: "the rotation is incomplete", Why: err.Error(), Next: "All nodes can still connect. Fix the cause, and run the same command again to resume."}
+		return &problem.Cause{What: "the rotation is incomplete", Why: err.Error(), Next: "All nodes can still connect. Fix the cause, and run the same command again to resume."}
 	}
 	if !dry && r.ca {
 		fmt.Fprintln(r.env.Stderr, r.clientInstructions())

@@ -14,8 +14,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 const debugLogHelp = `Inspect the raft log of a stopped engine. PATH is the directory of one partition in a
@@ -51,8 +51,8 @@ func openLog(path string) (*logstore.ReadOnly, error) {
 	return nil, e
 }
 
-func cannotRead(err error) *agentapi.Error {
-	e := &agentapi.Error{What: "the log cannot be read", Why: err.Error(), Next: "Nothing was changed."}
+func cannotRead(err error) *problem.Cause {
+	e := &problem.Cause{What: "the log cannot be read", Why: err.Error(), Next: "Nothing was changed."}
 	switch {
 	case errors.Is(err, logstore.ErrLocked), errors.Is(err, vfs.ErrLocked):
 		e.Next = "Stop the engine and try again. While it runs, raft_logstore.verification verifies the log; see `verification` in /_status/stores."

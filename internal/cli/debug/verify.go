@@ -18,8 +18,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/verify"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 var debugLogVerifyCommand = command.Command{
@@ -106,7 +106,7 @@ func armedSides(path string) ([]string, error) {
 		return nil, cannotRead(err)
 	}
 	if err != nil {
-		return nil, &agentapi.Error{What: "cannot determine which side disks the log failed over to", Why: err.Error(),
+		return nil, &problem.Cause{What: "cannot determine which side disks the log failed over to", Why: err.Error(),
 			Next: "Some entries may exist only on a side disk. Nothing was changed; the engine reports what is missing when it starts."}
 	}
 	return append([]string{}, sides...), nil
@@ -168,7 +168,7 @@ func (v *verifiedLog) err() error {
 	if v.OK {
 		return nil
 	}
-	return &agentapi.Error{What: "the log is damaged", Why: fmt.Sprintf("%d problems found in %s", v.Log.Found+uint64(len(v.Damage)), v.Path),
+	return &problem.Cause{What: "the log is damaged", Why: fmt.Sprintf("%d problems found in %s", v.Log.Found+uint64(len(v.Damage)), v.Path),
 		Next: "Keep this log: it holds the server's vote, and may have the last copy of some writes. Check the disk. " +
 			"The engine repairs a corrupt file from the other servers when it starts. " +
 			"If the problem remains and they have a leader, run holdfast operator reset-server."}

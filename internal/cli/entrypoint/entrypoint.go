@@ -16,8 +16,8 @@ import (
 	"strings"
 	"syscall"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
@@ -72,7 +72,7 @@ func agentFlags(getenv func(string) string, dev bool) ([]string, error) {
 		}
 		address, err := firstIPv4(name)
 		if err != nil {
-			return nil, &agentapi.Error{
+			return nil, &problem.Cause{
 				What: "an environment variable is invalid", Why: fmt.Sprintf("%s = %q: %v", v.network, name, err),
 				Next: "Set it to a network interface of the container, such as eth0, or unset it.",
 			}
@@ -142,7 +142,7 @@ func (l Line) Exec() error {
 	if !InConsulVariant(os.Getenv) {
 		next += " It has no shell: for one, add -consul to its tag."
 	}
-	return &agentapi.Error{
+	return &problem.Cause{
 		What: fmt.Sprintf("%q is neither a command nor a program of this image", l.Program), Why: err.Error(),
 		Next: next,
 	}

@@ -15,7 +15,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
@@ -67,7 +67,7 @@ func (l Line) dropRoot(warnings io.Writer) error {
 		}
 	}
 	if err := a.become(); err != nil {
-		return &agentapi.Error{
+		return &problem.Cause{
 			What: "the container cannot drop root", Why: err.Error(), Err: err,
 			Next: fmt.Sprintf("Run it with --user %d:%d, or keep its default capabilities.", a.uid, a.gid),
 		}
@@ -89,7 +89,7 @@ func numericID(variable, fallback string) (int, error) {
 	text := cmp.Or(os.Getenv(variable), fallback)
 	id, err := strconv.ParseUint(text, 10, 31)
 	if err != nil {
-		return 0, &agentapi.Error{
+		return 0, &problem.Cause{
 			What: "an environment variable is invalid", Why: fmt.Sprintf("%s = %q: not a numeric ID", variable, text),
 			Next: "Set it to a number, or unset it.",
 		}

@@ -9,9 +9,9 @@ import (
 	"fmt"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 var kvPurgeHistoryCommand = command.Command{
@@ -64,7 +64,7 @@ func reportPurge(env *command.Env, keys api.KVKeys, purged api.KVPurged) error {
 		remains := "the history of " + describeSelection(*other) + " remains"
 		advice := "To purge that: " + purgeCommand(*other)
 		if purged.Changes == 0 {
-			return &agentapi.Error{What: "nothing was purged", Why: "the name matches no change, and " + remains, Next: advice}
+			return &problem.Cause{What: "nothing was purged", Why: "the name matches no change, and " + remains, Next: advice}
 		}
 		fmt.Fprintf(env.Stderr, "Warning: %s. %s\n", remains, advice)
 	}

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/timearg"
 )
 
@@ -241,7 +241,7 @@ func (s historySource) restore(ctx context.Context, c *api.Client, diff *api.KVD
 	s.point.At = diff.At
 	done, err := c.RestoreKeys(ctx, s.point, diff.Index)
 	if mayHaveBeenApplied(err) {
-		err = &agentapi.Error{
+		err = &problem.Cause{
 			What: "either all keys were restored, or none", Why: err.Error(), Err: err,
 			Next: "Run the command again with -at " + FormatTime(diff.At) + ". Its diff is empty if they were.",
 		}

@@ -23,10 +23,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/archive"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // backupFlags select a snapshot as the source of kv restore or kv undo.
@@ -349,5 +349,5 @@ func (s *backupSource) partialRestore(done, total int, batch []api.KVDifference,
 	if mayHaveBeenApplied(err) {
 		what += fmt.Sprintf("; those from %q to %q may have been", batch[0].Key, batch[len(batch)-1].Key)
 	}
-	return &agentapi.Error{What: what, Why: err.Error(), Next: next, Err: err}
+	return &problem.Cause{What: what, Why: err.Error(), Next: next, Err: err}
 }

@@ -13,8 +13,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // errStageFull means that the edits exceed what a server stages at a time. They may still fit the quotas.
@@ -91,7 +91,7 @@ func explainUnknown(err error) error {
 	if !mayHaveBeenApplied(err) {
 		return err
 	}
-	return &agentapi.Error{What: "either all keys were restored, or none", Why: err.Error(), Next: "Run the command again. Its diff is empty if they were.", Err: err}
+	return &problem.Cause{What: "either all keys were restored, or none", Why: err.Error(), Next: "Run the command again. Its diff is empty if they were.", Err: err}
 }
 
 // needsTransactions reports whether sendEdits has changed nothing, for a reason that does not apply to plain writes.

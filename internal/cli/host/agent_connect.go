@@ -13,9 +13,9 @@ import (
 	"io"
 	"net"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 var agentConnectCommand = command.Command{
@@ -39,7 +39,7 @@ lets a user without access to the socket reach the agent through sudo.
 			}
 			conn, err := net.DialUnix("unix", nil, &net.UnixAddr{Name: socket, Net: "unix"})
 			if err != nil {
-				return fmt.Errorf("%w: %w", agentapi.ErrUnreachable, err)
+				return fmt.Errorf("%w: %w", problem.ErrAgentUnreachable, err)
 			}
 			return join(ctx, env.Stdin, env.Stdout, conn)
 		}

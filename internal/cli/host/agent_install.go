@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -68,11 +69,11 @@ func newInstallation(ctx context.Context, node string) (*installation, error) {
 	i := &installation{}
 	next := "Use a machine that runs systemd " + minSystemd + " or newer, such as Debian 12, Ubuntu 23.04, RHEL 9.2 or later. Otherwise, run an agent manually: holdfast agent -dir DIR."
 	if _, err := os.Stat("/run/systemd/system"); err != nil {
-		return nil, &agentapi.Error{What: "the agent is not installed", Why: "systemd is not running on this machine", Next: next}
+		return nil, &problem.Cause{What: "the agent is not installed", Why: "systemd is not running on this machine", Next: next}
 	}
 	version, err := units.Version(ctx, i.sys)
 	if err != nil {
-		return nil, &agentapi.Error{What: "the agent is not installed", Why: err.Error(), Next: next}
+		return nil, &problem.Cause{What: "the agent is not installed", Why: err.Error(), Next: next}
 	}
 	binary, err := os.Executable()
 	if err == nil {
@@ -92,7 +93,7 @@ func needRoot(what string) error {
 	if os.Geteuid() == 0 {
 		return nil
 	}
-	return &agentapi.Error{What: what + " requires root", Why: fmt.Sprintf("running as user %d", os.Geteuid()), Next: "Run it with sudo."}
+	return &problem.Cause{What: what + " requires root", Why: fmt.Sprintf("running as user %d", os.Geteuid()), Next: "Run it with sudo."}
 }
 
 // apply installs or updates the service, restarts it if necessary, and waits until the agent responds.
@@ -173,7 +174,7 @@ func (i *installation) awaitAgent(ctx context.Context) error {
 		}
 		if !retry.Sleep(ctx, 200*time.Millisecond) {
 			log, _ := i.sys.Run(context.WithoutCancel(ctx), "journalctl", "--no-pager", "--lines=10", "--output=cat", "--unit="+units.AgentUnit)
-			return &agentapi.Error{What: fmt.Sprintf("the agent did not respond within %v", installWait), Why: fmt.Sprintf("%v; last lines of its log:\n%s", err, strings.TrimSpace(log)),
+			return &problem.Cause{What: fmt.Sprintf("the agent did not respond within %v", installWait), Why: fmt.Sprintf("%v; last lines of its log:\n%s", err, strings.TrimSpace(log)),
 				Next: "Fix the error in its log, and run this command again to resume."}
 		}
 	}

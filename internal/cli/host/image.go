@@ -23,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/seal"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nss"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 const imageHelp = `Prepare a machine for imaging: run the provisioning steps, then remove machine-specific data. The
@@ -72,7 +73,7 @@ Example steps.json:
 			}
 			_, err = provision.NewHost(imageRecord, "image").Run(ctx, steps, tell)
 			if errors.Is(err, provision.ErrBusy) {
-				return &agentapi.Error{What: "the machine was not prepared", Why: err.Error(), Next: "Wait for it to finish."}
+				return &problem.Cause{What: "the machine was not prepared", Why: err.Error(), Next: "Wait for it to finish."}
 			}
 			return err
 		})
@@ -96,7 +97,7 @@ func readSteps(env *command.Env, file string) ([]provision.Step, error) {
 // renameStepsField rewrites the field path in a validation error from "provision.", as in a node spec, to "steps.", as in this
 // command's file.
 func renameStepsField(err error) error {
-	e, ok := errors.AsType[*agentapi.Error](err)
+	e, ok := errors.AsType[*problem.Cause](err)
 	if !ok {
 		return err
 	}

@@ -24,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -102,7 +103,7 @@ func (p *provisioning) print(v any) error {
 // preview prints the result of the agent's dry run. If no agent responds, it inspects the machine directly.
 func (p *provisioning) preview(ctx context.Context, spec *agentapi.Spec) error {
 	res, err := agentapi.NewClient(units.DefaultSocket).DryRun(ctx, spec, nil)
-	absent := errors.Is(err, agentapi.ErrUnreachable)
+	absent := errors.Is(err, problem.ErrAgentUnreachable)
 	if absent {
 		if err := needRoot("inspecting disks"); err != nil {
 			return err
@@ -153,7 +154,7 @@ func (p *provisioning) run(ctx context.Context, spec *agentapi.Spec) error {
 	}
 	// If no agent runs yet, check the spec first, so that a refused spec does not leave an agent installed.
 	client := agentapi.NewClient(units.DefaultSocket)
-	if _, err := client.Status(ctx); errors.Is(err, agentapi.ErrUnreachable) {
+	if _, err := client.Status(ctx); errors.Is(err, problem.ErrAgentUnreachable) {
 		if _, err := agent.Preview(ctx, agent.Options{Dir: units.DefaultDir, Binary: i.host.Binary, Systemd: true, Logger: hclog.NewNullLogger()}, spec); err != nil {
 			return err
 		}
@@ -196,7 +197,7 @@ func (p *provisioning) follow(ctx context.Context, client *agentapi.Client, say 
 			if done, err := f.update(st, time.Now()); done {
 				return st, err
 			}
-		case ctx.Err() == nil && !errors.Is(err, agentapi.ErrUnreachable): // an unreachable agent may be restarting
+		case ctx.Err() == nil && !errors.Is(err, problem.ErrAgentUnreachable): // an unreachable agent may be restarting
 			return st, err
 		}
 		if !retry.Sleep(ctx, 300*time.Millisecond) {
@@ -241,7 +242,7 @@ func (f *progressTracker) update(st agentapi.Status, now time.Time) (done bool, 
 	}
 	switch st.Engine.State {
 	case agentapi.EngineStopped:
-		return true, &agentapi.Error{What: "the engine is not running", Why: "an operator stopped it, and it stays stopped until it is started",
+		return true, &problem.Cause{What: "the engine is not running", Why: "an operator stopped it, and it stays stopped until it is started",
 			Next: "Start it: curl --unix-socket " + units.DefaultSocket + " -X POST http://agent/v1/engine/start"}
 	case agentapi.EngineRunning:
 		if f.running.IsZero() {
@@ -261,7 +262,7 @@ func (f *progressTracker) update(st agentapi.Status, now time.Time) (done bool, 
 
 // unfinished returns an error that describes the engine's state and the remaining problems.
 func unfinished(st agentapi.Status, what string) error {
-	e := &agentapi.Error{What: what, Why: "the engine is " + st.Engine.State, Next: "The agent continues; run this command again to follow its progress."}
+	e := &problem.Cause{What: what, Why: "the engine is " + st.Engine.State, Next: "The agent continues; run this command again to follow its progress."}
 	if st.Engine.LastExit != "" && st.Engine.State != agentapi.EngineRunning {
 		e.Why += "; " + st.Engine.LastExit
 	}

@@ -10,9 +10,9 @@ import (
 	"fmt"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 var txnCommand = command.Command{
@@ -58,7 +58,7 @@ func txn(ctx context.Context, t *command.Target, file string, asJSON bool) error
 	ops := make([]api.TxnOp, len(written))
 	for i, w := range written {
 		if w.KV == nil {
-			return &agentapi.Error{What: "the transaction cannot be read", Why: fmt.Sprintf("%s: operation %d has no KV", d.Name, i), Next: "Nothing was changed."}
+			return &problem.Cause{What: "the transaction cannot be read", Why: fmt.Sprintf("%s: operation %d has no KV", d.Name, i), Next: "Nothing was changed."}
 		}
 		ops[i] = *w.KV
 	}

@@ -7,8 +7,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Aborted is the result of Abort.
@@ -25,10 +25,10 @@ type Aborted struct {
 func Abort(ctx context.Context, t Target, info Info) (Aborted, error) {
 	done := Aborted{KeptTokens: []string{}}
 	if info.Pending == nil {
-		return done, &agentapi.Error{What: "nothing was changed", Why: "no migration into this cluster is in progress", Next: "Check the address."}
+		return done, &problem.Cause{What: "nothing was changed", Why: "no migration into this cluster is in progress", Next: "Check the address."}
 	}
 	if phase := info.Move.Phase; phase.Active() && phase != migrateproto.Preparing {
-		return done, &agentapi.Error{What: "nothing was changed", Why: "Consul may be fenced", Next: "Run holdfast migrate -switch -reverse first."}
+		return done, &problem.Cause{What: "nothing was changed", Why: "Consul may be fenced", Next: "Run holdfast migrate -switch -reverse first."}
 	}
 	pending, err := t.Begin(ctx, migrateproto.Begin{Source: info.Pending.Source, Run: info.Pending.Run})
 	if err != nil {

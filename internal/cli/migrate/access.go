@@ -12,9 +12,9 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // A Widening is one way in which the target would grant more than the source.
@@ -37,9 +37,9 @@ func widerSettings(from, to *Info) (all []Widening) {
 		name, effect string
 		from, to     bool
 	}{
-		{kv.SettingKeyListPolicy, "a token that may read keys could also list them", from.Enforces.KeyListPolicy, to.Enforces.KeyListPolicy},
-		{kv.SettingExactRules, "rules would ignore letter case, and global-management would override deny rules", from.Enforces.ExactRules, to.Enforces.ExactRules},
-		{kv.SettingEnforceAgentTokens, "a node could register any service, whatever its tokens allow", from.Enforces.AgentTokens, to.Enforces.AgentTokens},
+		{settings.KeyListPolicy, "a token that may read keys could also list them", from.Enforces.KeyListPolicy, to.Enforces.KeyListPolicy},
+		{settings.ExactRules, "rules would ignore letter case, and global-management would override deny rules", from.Enforces.ExactRules, to.Enforces.ExactRules},
+		{settings.EnforceAgentTokens, "a node could register any service, whatever its tokens allow", from.Enforces.AgentTokens, to.Enforces.AgentTokens},
 	} {
 		if !s.from || s.to {
 			continue
@@ -55,15 +55,15 @@ func widerSettings(from, to *Info) (all []Widening) {
 
 // widerMode describes a target with a weaker ACL mode.
 func widerMode(from, to *Info) Widening {
-	w := Widening{kv.SettingACLDefault, "the target would expose the data: it allows requests that no rule matches", fmt.Sprintf("Run `holdfast acl enable -default-policy %s`.", from.ACL)}
+	w := Widening{settings.ACLDefault, "the target would expose the data: it allows requests that no rule matches", fmt.Sprintf("Run `holdfast acl enable -default-policy %s`.", from.ACL)}
 	if to.ACL == migrateproto.ACLOff {
-		w.Cause, w.Effect = kv.SettingACL, "the target would expose the data: its ACLs are disabled"
+		w.Cause, w.Effect = settings.ACL, "the target would expose the data: its ACLs are disabled"
 	}
 	if from.Product == File {
 		w.Effect += ", and a snapshot with ACLs does not record its default policy"
 	}
 	if to.Product == Consul {
-		w.Fix = configureConsul(fmt.Sprintf("%s = true and %s = %q", kv.SettingACL, kv.SettingACLDefault, from.ACL))
+		w.Fix = configureConsul(fmt.Sprintf("%s = true and %s = %q", settings.ACL, settings.ACLDefault, from.ACL))
 	}
 	return w
 }
@@ -287,8 +287,8 @@ func widerSpelling(from, to *Info, source objects) (all []Widening) {
 			return r.Access == aclrules.Deny && r.Resource.Fold(r.Name) != r.Name
 		}) {
 			all = append(all, Widening{
-				causeOf(o), fmt.Sprintf("the source ignores letter case (%s is false), but Consul would apply the deny rule for %q to that spelling only", kv.SettingExactRules, cmp.Or(name, "a name")),
-				fmt.Sprintf("Check the spelling, and run `holdfast settings set %s true`.", kv.SettingExactRules),
+				causeOf(o), fmt.Sprintf("the source ignores letter case (%s is false), but Consul would apply the deny rule for %q to that spelling only", settings.ExactRules, cmp.Or(name, "a name")),
+				fmt.Sprintf("Check the spelling, and run `holdfast settings set %s true`.", settings.ExactRules),
 			})
 		}
 	}

@@ -12,9 +12,9 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 func causes(all []Widening) (names []string) {
@@ -40,15 +40,15 @@ func TestWiderSettings(t *testing.T) {
 		"equal":                   {info(Consul, deny, listing), info(Holdfast, deny, listing), nil},
 		"stricter":                {info(Consul, allow, strict), info(Holdfast, deny, listing), nil},
 		"no ACLs in the source":   {info(Consul, off, strict), info(Holdfast, off, lenient), nil},
-		"no ACLs in the target":   {info(Consul, allow, strict), info(Holdfast, off, strict), []string{kv.SettingACL}},
-		"default policy":          {info(Consul, deny, strict), info(Holdfast, allow, strict), []string{kv.SettingACLDefault}},
-		"key lists":               {info(Consul, deny, listing), info(Holdfast, deny, strict), []string{kv.SettingKeyListPolicy}},
-		"an existing cluster":     {info(Consul, deny, strict), info(Holdfast, deny, lenient), []string{kv.SettingExactRules, kv.SettingEnforceAgentTokens}},
+		"no ACLs in the target":   {info(Consul, allow, strict), info(Holdfast, off, strict), []string{settings.ACL}},
+		"default policy":          {info(Consul, deny, strict), info(Holdfast, allow, strict), []string{settings.ACLDefault}},
+		"key lists":               {info(Consul, deny, listing), info(Holdfast, deny, strict), []string{settings.KeyListPolicy}},
+		"an existing cluster":     {info(Consul, deny, strict), info(Holdfast, deny, lenient), []string{settings.ExactRules, settings.EnforceAgentTokens}},
 		"back":                    {info(Holdfast, deny, lenient), info(Consul, deny, strict), nil},
-		"back to a weaker Consul": {info(Holdfast, deny, listing), info(Consul, allow, strict), []string{kv.SettingACLDefault, kv.SettingKeyListPolicy}},
+		"back to a weaker Consul": {info(Holdfast, deny, listing), info(Consul, allow, strict), []string{settings.ACLDefault, settings.KeyListPolicy}},
 		"snapshot without ACLs":   {snapshot(), info(Holdfast, off, lenient), nil},
-		"snapshot with ACLs":      {snapshot(policy("p", "a", "")), info(Holdfast, allow, strict), []string{kv.SettingACLDefault}},
-		"snapshot with list":      {snapshot(policy("p", "a", `key_prefix "a" { policy = "list" }`)), info(Holdfast, deny, strict), []string{kv.SettingKeyListPolicy}},
+		"snapshot with ACLs":      {snapshot(policy("p", "a", "")), info(Holdfast, allow, strict), []string{settings.ACLDefault}},
+		"snapshot with list":      {snapshot(policy("p", "a", `key_prefix "a" { policy = "list" }`)), info(Holdfast, deny, strict), []string{settings.KeyListPolicy}},
 	} {
 		all := widerSettings(&tc.from, &tc.to)
 		if d := cmp.Diff(tc.want, causes(all)); d != "" {
@@ -128,7 +128,7 @@ func TestWiderAccessIsRefused(t *testing.T) {
 	t.Parallel()
 	from, to := start(t), start(t)
 	from.put("a=1")
-	for _, setting := range []string{kv.SettingExactRules, kv.SettingEnforceAgentTokens, kv.SettingKeyListPolicy} {
+	for _, setting := range []string{settings.ExactRules, settings.EnforceAgentTokens, settings.KeyListPolicy} {
 		from.set(setting, "true")
 		to.set(setting, "false")
 		report, err := run(from, to, Options{}, faulty{})
@@ -139,7 +139,7 @@ func TestWiderAccessIsRefused(t *testing.T) {
 	}
 	to.expectKeys()
 
-	_, err := run(from, to, Options{Follow: cutover(func() { to.set(kv.SettingACLDefault, "allow") })}, faulty{})
+	_, err := run(from, to, Options{Follow: cutover(func() { to.set(settings.ACLDefault, "allow") })}, faulty{})
 	if !errors.Is(err, ErrWiderAccess) {
 		t.Errorf("with a change before the cutover: %v", err)
 	}

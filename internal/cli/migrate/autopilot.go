@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // autopilotChanges returns the settings that give Holdfast the autopilot configuration of Consul. A setting that an operator
@@ -19,10 +20,10 @@ import (
 func autopilotChanges(from api.Autopilot, to api.Settings) (changes map[string]*string, kept []string) {
 	changes = map[string]*string{}
 	for _, s := range []struct{ name, value string }{
-		{kv.SettingCleanupDeadServers, strconv.FormatBool(from.CleanupDeadServers)},
-		{kv.SettingLastContactThreshold, from.LastContactThreshold},
-		{kv.SettingMaxTrailingLogs, strconv.FormatUint(from.MaxTrailingLogs, 10)},
-		{kv.SettingStabilizationTime, from.ServerStabilizationTime},
+		{settings.CleanupDeadServers, strconv.FormatBool(from.CleanupDeadServers)},
+		{settings.LastContactThreshold, from.LastContactThreshold},
+		{settings.MaxTrailingLogs, strconv.FormatUint(from.MaxTrailingLogs, 10)},
+		{settings.StabilizationTime, from.ServerStabilizationTime},
 	} {
 		if to.Settings[s.name] == s.value {
 			continue

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 func TestAutopilotChanges(t *testing.T) {
@@ -22,8 +23,8 @@ func TestAutopilotChanges(t *testing.T) {
 		want map[string]*string
 		kept int
 	}{
-		{"a new cluster", nil, map[string]*string{kv.SettingCleanupDeadServers: new("false"), kv.SettingLastContactThreshold: new("200ms"), kv.SettingMaxTrailingLogs: new("250")}, 0},
-		{"explicit settings", []string{kv.SettingCleanupDeadServers, kv.SettingMaxTrailingLogs}, map[string]*string{kv.SettingLastContactThreshold: new("200ms")}, 2},
+		{"a new cluster", nil, map[string]*string{settings.CleanupDeadServers: new("false"), settings.LastContactThreshold: new("200ms"), settings.MaxTrailingLogs: new("250")}, 0},
+		{"explicit settings", []string{settings.CleanupDeadServers, settings.MaxTrailingLogs}, map[string]*string{settings.LastContactThreshold: new("200ms")}, 2},
 	} {
 		got, kept := autopilotChanges(from, api.Settings{Settings: kv.DefaultSettings(false), Set: tc.set})
 		if diff := cmp.Diff(tc.want, got); diff != "" || len(kept) != tc.kept {

@@ -13,9 +13,9 @@ import (
 	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // ErrPartial means that a cluster hides some of its data from the migration.
@@ -24,7 +24,7 @@ var ErrPartial = errors.New("the cluster cannot be read completely")
 const useManagementToken = "Provide a token that has global-management and no deny rules, with -consul-token-file or CONSUL_HTTP_TOKEN."
 
 func partial(why, next string, cause error) error {
-	return &agentapi.Error{What: "Consul cannot be read completely", Why: why, Next: next, Err: errors.Join(ErrPartial, cause)}
+	return &problem.Cause{What: "Consul cannot be read completely", Why: why, Next: next, Err: errors.Join(ErrPartial, cause)}
 }
 
 // consulEnforces returns what every version of Consul enforces.

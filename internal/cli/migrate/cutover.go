@@ -8,7 +8,7 @@ import (
 	"errors"
 	"fmt"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // The reasons for which a cutover is refused.
@@ -23,7 +23,7 @@ const cutoverRefused = "the cutover was refused"
 func (r *runner) moveRefusal() error {
 	for _, cluster := range []*Info{&r.from, &r.to} {
 		if phase := cluster.Move.Phase; phase.Active() && !r.moving && !r.DryRun {
-			return &agentapi.Error{What: refused, Why: fmt.Sprintf("a move is in the phase %q", phase), Next: "Run holdfast migrate -status for its next step."}
+			return &problem.Cause{What: refused, Why: fmt.Sprintf("a move is in the phase %q", phase), Next: "Run holdfast migrate -status for its next step."}
 		}
 	}
 	return nil
@@ -35,7 +35,7 @@ func (r *runner) lockRefusal() error {
 	if len(locks) == 0 || r.AllowHeldLocks || r.from.Product == File {
 		return nil
 	}
-	return &agentapi.Error{
+	return &problem.Cause{
 		What: cutoverRefused, Err: ErrHeldLocks,
 		Why:  fmt.Sprintf("%v (%d), such as %.80q of node %.80q", ErrHeldLocks, len(locks), locks[0].Key, locks[0].Node),
 		Next: "Stop their holders, and run the command again. If they have stopped, use -allow-held-locks. To keep them running, start with holdfast migrate -prepare instead.",
@@ -52,7 +52,7 @@ func (r *runner) fenceRefusal(ctx context.Context) error {
 	if err != nil || fence.Complete() {
 		return err
 	}
-	return &agentapi.Error{
+	return &problem.Cause{
 		What: cutoverRefused, Err: ErrUnfenced, Why: fmt.Sprintf("%v, which would be lost: %s", ErrUnfenced, fence.Gaps()),
 		Next: "Add " + FenceConfig + " to each server of Consul, reload them, and run the command again. If all writers have stopped, -allow-unfenced skips this check.",
 	}
@@ -76,7 +76,7 @@ func (r *runner) reopenConsul(ctx context.Context) error {
 	if err != nil || fence.Remains() == "" {
 		return err
 	}
-	return &agentapi.Error{What: refused, Why: "Consul is still fenced: " + fence.Remains(), Next: "Remove the fence from the configuration of each server of Consul, and run the command again."}
+	return &problem.Cause{What: refused, Why: "Consul is still fenced: " + fence.Remains(), Next: "Remove the fence from the configuration of each server of Consul, and run the command again."}
 }
 
 // raiseIndex lets the changes in a Consul target wake the watchers that have an index of the source.

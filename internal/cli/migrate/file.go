@@ -12,10 +12,10 @@ import (
 	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // snapshotFile is a snapshot of Consul as Source.
@@ -89,7 +89,7 @@ func CheckKeysProtected(ctx context.Context, cfg api.Config, partition string) e
 		return nil
 	case errors.Is(err, api.ErrNotFound):
 		return refuseWider([]Widening{{
-			kv.SettingACLDefault, "the target would expose the data: it serves keys without a token, and a snapshot with ACLs does not record its default policy",
+			settings.ACLDefault, "the target would expose the data: it serves keys without a token, and a snapshot with ACLs does not record its default policy",
 			"Run `holdfast acl enable -default-policy deny`, and check the policies of the anonymous token.",
 		}})
 	}

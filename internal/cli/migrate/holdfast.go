@@ -9,8 +9,8 @@ import (
 	"fmt"
 	"net/http"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // holdfast is a Holdfast cluster as Source and Target.
@@ -98,7 +98,7 @@ func (h *holdfast) Apply(ctx context.Context, c *migrateproto.Changes) error {
 
 // SetSecretStorage implements Target.
 func (h *holdfast) SetSecretStorage(ctx context.Context, value string) error {
-	body := map[string]map[string]string{"settings": {kv.SettingSecretStorage: value}}
+	body := map[string]map[string]string{"settings": {settings.SecretStorage: value}}
 	return h.send(ctx, http.MethodPut, "/v1/operator/settings", body, nil)
 }
 

@@ -11,8 +11,8 @@ import (
 	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // A migration that does not fit is refused before it closes the target, as is its dry run.
@@ -37,7 +37,7 @@ func TestQuotaIsCheckedFirst(t *testing.T) {
 func TestPrefixQuotaIsCheckedFirst(t *testing.T) {
 	t.Parallel()
 	from, to := start(t), start(t)
-	to.set(kv.SettingsOfPrefixQuota+"team/", "16KiB")
+	to.set(settings.PrefixQuota+"team/", "16KiB")
 	value := strings.Repeat("v", 10<<10)
 	from.put("other="+value, "team/a="+value, "team/b="+value)
 	for _, dry := range []bool{true, false} {

@@ -12,10 +12,11 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // The reasons for which a migration needs more consent.
@@ -31,7 +32,7 @@ const refused = "the migration was refused"
 
 // compatible returns an error if one cluster must not be copied into the other.
 func compatible(from, to *Info) error {
-	refuse := func(why, next string) error { return &agentapi.Error{What: refused, Why: why, Next: next} }
+	refuse := func(why, next string) error { return &problem.Cause{What: refused, Why: why, Next: next} }
 	switch {
 	case from.ClusterID != "" && from.ClusterID == to.ClusterID:
 		return refuse("source and target are the same cluster", "Check the addresses.")
@@ -54,7 +55,7 @@ func warnings(from, to *Info) []string {
 		all = append(all, "The target does not enforce the imported ACLs. Enable them with holdfast acl enable.")
 	}
 	if from.Product == File && from.ACL != migrateproto.ACLOff && !from.Enforces.KeyListPolicy && !to.Enforces.KeyListPolicy {
-		all = append(all, fmt.Sprintf("A snapshot does not record %s, and no policy uses list. If Consul had it enabled, run holdfast settings set %[1]s true.", kv.SettingKeyListPolicy))
+		all = append(all, fmt.Sprintf("A snapshot does not record %s, and no policy uses list. If Consul had it enabled, run holdfast settings set %[1]s true.", settings.KeyListPolicy))
 	}
 	if to.Product == Consul {
 		all = append(all, "Consul keeps its own indexes, and assigns new IDs to the policies, roles and queries that it creates. It serves clients during the copy.")
@@ -79,7 +80,7 @@ func (r *runner) refusal() error {
 		if len(items) > 0 {
 			why += fmt.Sprintf(" (%d), such as %s %.80q: %s", len(items), items[0].Kind, items[0].Name, items[0].Reason)
 		}
-		return &agentapi.Error{What: refused, Why: why, Next: next, Err: err}
+		return &problem.Cause{What: refused, Why: why, Next: next, Err: err}
 	}
 	withheld := slices.DeleteFunc(slices.Clone(r.report.Kept), func(i Item) bool { return i.Reason != unrecorded.reason() })
 	switch {
@@ -112,7 +113,7 @@ func refuseWider(all []Widening) error {
 	if len(all) > maxExplained {
 		causes = append(causes, fmt.Sprintf("and %d more", len(all)-maxExplained))
 	}
-	return &agentapi.Error{
+	return &problem.Cause{
 		What: refused, Why: fmt.Sprintf("%v: %s", ErrWiderAccess, strings.Join(causes, "; ")),
 		Next: strings.Join(fixes, " ") + " To accept wider access instead, use -allow-wider-access.", Err: ErrWiderAccess,
 	}
@@ -123,8 +124,8 @@ func (r *runner) explain(err error) error {
 	if err == nil || !r.started {
 		return err
 	}
-	e := agentapi.Error{Why: err.Error(), Next: "Run the command again to resume.", Err: err}
-	if known, ok := errors.AsType[*agentapi.Error](err); ok {
+	e := problem.Cause{Why: err.Error(), Next: "Run the command again to resume.", Err: err}
+	if known, ok := errors.AsType[*problem.Cause](err); ok {
 		e = *known
 	}
 	if e.What = "the migration is not complete"; r.pending != nil {
@@ -162,7 +163,7 @@ func (r *runner) quotaRefusal(growth int64, byPrefix map[string]int64) error {
 	for _, q := range r.to.PrefixQuotas {
 		if added := byPrefix[q.Prefix]; err == nil && added > 0 && q.Bytes+added > q.QuotaBytes {
 			err = fmt.Errorf("%w: it adds about %d bytes to the %d bytes under %q, whose quota is %d bytes", ErrQuota, added, q.Bytes, q.Prefix, q.QuotaBytes)
-			next = "Raise the setting " + kv.SettingsOfPrefixQuota + q.Prefix + " of the target, or delete keys under that prefix."
+			next = "Raise the setting " + settings.PrefixQuota + q.Prefix + " of the target, or delete keys under that prefix."
 		}
 	}
 	if err == nil {
@@ -171,5 +172,5 @@ func (r *runner) quotaRefusal(growth int64, byPrefix map[string]int64) error {
 	if r.pending != nil {
 		next += " The target accepts no clients until the migration is complete, or until holdfast migrate -abort."
 	}
-	return &agentapi.Error{What: refused, Why: err.Error(), Next: next, Err: err}
+	return &problem.Cause{What: refused, Why: err.Error(), Next: next, Err: err}
 }

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // Options configure a migration.
@@ -126,7 +126,7 @@ func (r *runner) prepare(ctx context.Context) error {
 	}
 	if r.to.Product == Holdfast {
 		r.to.Secrets = cmp.Or(r.Secrets, r.to.Secrets)
-		r.report.Secrets = cmp.Or(r.to.Secrets, kv.SecretsHashed)
+		r.report.Secrets = cmp.Or(r.to.Secrets, settings.SecretsHashed)
 	}
 	return r.plan(ctx)
 }
@@ -300,7 +300,7 @@ func (r *runner) equalize(ctx context.Context) error {
 		}
 		r.progress("Comparing again: %s", difference)
 	}
-	return &agentapi.Error{What: "the migration is not complete", Why: difference, Next: "Stop every client that writes to either cluster, and run the command again."}
+	return &problem.Cause{What: "the migration is not complete", Why: difference, Next: "Stop every client that writes to either cluster, and run the command again."}
 }
 
 // refreshAccess reads the ACL settings of both clusters again, because they may have changed while the migration was following.
@@ -318,7 +318,7 @@ func (r *runner) refreshAccess(ctx context.Context) error {
 	}
 	r.from.ACL, r.from.Enforces, r.to.ACL, r.to.Enforces = from.ACL, from.Enforces, to.ACL, to.Enforces
 	if r.to.storesSecrets() && !to.storesSecrets() {
-		return &agentapi.Error{Why: kv.SettingSecretStorage + " of the target is no longer " + kv.SecretsReadable, Next: "Run the command again with -secrets."}
+		return &problem.Cause{Why: settings.SecretStorage + " of the target is no longer " + settings.SecretsReadable, Next: "Run the command again with -secrets."}
 	}
 	return nil
 }

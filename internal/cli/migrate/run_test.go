@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 )
 
@@ -42,7 +43,7 @@ func startWithQuota(t *testing.T, quota int64) *side {
 	s := &side{t: t, address: c.Node(c.Leader("default")).HTTPAddr(), root: uuid.NewV4().String(), node: c.Node("a")}
 	s.Client = s.as(s.root)
 	cluster.Eventually(t, "ACLs are enabled", func() error {
-		res, err := c.Node("a").Apply(t.Context(), "default", kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingACL: new("true"), kv.SettingACLDefault: new("deny")}})
+		res, err := c.Node("a").Apply(t.Context(), "default", kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.ACL: new("true"), settings.ACLDefault: new("deny")}})
 		if err == nil && !res.OK {
 			err = errors.New(res.Message)
 		}

@@ -9,9 +9,9 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // ErrSecrets means that Options.Secrets cannot be applied to the target.
@@ -25,7 +25,9 @@ const HashedEffects = "Consul's Terraform provider gets the text <hidden> from c
 const ReadableEffects = "tokens that may write ACLs can read all secrets, and data disks, snapshots and backups contain them"
 
 // storesSecrets reports whether the cluster stores secrets, and returns them to a migration.
-func (i *Info) storesSecrets() bool { return i.Product != Holdfast || i.Secrets == kv.SecretsReadable }
+func (i *Info) storesSecrets() bool {
+	return i.Product != Holdfast || i.Secrets == settings.SecretsReadable
+}
 
 // NeedsSecretsChoice reports whether a migration may copy secrets into a cluster whose operator has not chosen how to
 // store them.
@@ -35,19 +37,19 @@ func NeedsSecretsChoice(from, to *Info) bool {
 
 // checkSecrets returns an error if a choice would erase the target's secrets.
 func checkSecrets(to *Info, choice string) error {
-	if to.Product != Holdfast || choice != kv.SecretsHashed || !to.storesSecrets() {
+	if to.Product != Holdfast || choice != settings.SecretsHashed || !to.storesSecrets() {
 		return nil
 	}
-	return &agentapi.Error{What: refused, Why: "the target has readable secrets, which -secrets hashed would erase", Err: ErrSecrets,
-		Next: fmt.Sprintf("Omit -secrets, or first run holdfast settings set %s %s.", kv.SettingSecretStorage, kv.SecretsHashed)}
+	return &problem.Cause{What: refused, Why: "the target has readable secrets, which -secrets hashed would erase", Err: ErrSecrets,
+		Next: fmt.Sprintf("Omit -secrets, or first run holdfast settings set %s %s.", settings.SecretStorage, settings.SecretsHashed)}
 }
 
 // setSecretStorage records the operator's choice in the target.
 func (r *runner) setSecretStorage(ctx context.Context) error {
 	if err := r.target.SetSecretStorage(ctx, r.to.Secrets); err != nil {
-		return fmt.Errorf("setting %s in the target: %w", kv.SettingSecretStorage, err)
+		return fmt.Errorf("setting %s in the target: %w", settings.SecretStorage, err)
 	}
-	r.progress("Set %s to %s in %s", kv.SettingSecretStorage, r.to.Secrets, r.to.Name())
+	r.progress("Set %s to %s in %s", settings.SecretStorage, r.to.Secrets, r.to.Name())
 	return nil
 }
 

@@ -13,9 +13,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // recorded returns a snapshot that Consul 1.21.4 saved. Its tokens 12 to 15 have templated policies, and 16 and 17 have
@@ -47,7 +47,7 @@ func (w watching) Apply(ctx context.Context, c *migrateproto.Changes) error {
 func TestImportOfCurrentACLs(t *testing.T) {
 	t.Parallel()
 	ctx, to, sent := t.Context(), start(t), false
-	to.set(kv.SettingKeyListPolicy, "true")
+	to.set(settings.KeyListPolicy, "true")
 	load := func(o Options) (*Report, error) {
 		source, from := recorded(t)
 		target, info := to.connect()
@@ -73,7 +73,7 @@ func TestImportOfCurrentACLs(t *testing.T) {
 	if i := slices.IndexFunc(report.Unsupported, func(i Item) bool { return i.Kind.IsACL() }); i >= 0 {
 		t.Errorf("not copied: %+v", report.Unsupported[i])
 	}
-	if report.Secrets != kv.SecretsHashed || !strings.Contains(fmt.Sprint(report.Warnings), HashedEffects) {
+	if report.Secrets != settings.SecretsHashed || !strings.Contains(fmt.Sprint(report.Warnings), HashedEffects) {
 		t.Errorf("secrets are %s, and the warnings are %q", report.Secrets, report.Warnings)
 	}
 	expectSecrets(false)
@@ -83,20 +83,20 @@ func TestImportOfCurrentACLs(t *testing.T) {
 	}
 
 	// A dry run does not record the choice. Another run adds the secrets without replacing anything.
-	must(load(Options{Secrets: kv.SecretsReadable, DryRun: true}))(t)
+	must(load(Options{Secrets: settings.SecretsReadable, DryRun: true}))(t)
 	if _, info := to.connect(); info.Secrets != "" {
 		t.Errorf("the dry run has set %q", info.Secrets)
 	}
-	must(load(Options{Secrets: kv.SecretsReadable}))(t)
+	must(load(Options{Secrets: settings.SecretsReadable}))(t)
 	expectSecrets(true)
-	if _, err := load(Options{Secrets: kv.SecretsHashed}); !errors.Is(err, ErrSecrets) {
+	if _, err := load(Options{Secrets: settings.SecretsHashed}); !errors.Is(err, ErrSecrets) {
 		t.Errorf("a choice that erases secrets: %v", err)
 	}
 
 	// The cluster passes its secrets on.
 	next := start(t)
-	next.set(kv.SettingKeyListPolicy, "true")
-	must(run(to, next, Options{Secrets: kv.SecretsReadable}, faulty{}))(t)
+	next.set(settings.KeyListPolicy, "true")
+	must(run(to, next, Options{Secrets: settings.SecretsReadable}, faulty{}))(t)
 	to = next
 	expectSecrets(true)
 }

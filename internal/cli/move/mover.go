@@ -11,10 +11,10 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -60,7 +60,7 @@ type Mover struct {
 }
 
 func refusal(why, next string) error {
-	return &agentapi.Error{What: "the step was refused", Why: why, Next: next}
+	return &problem.Cause{What: "the step was refused", Why: why, Next: next}
 }
 
 // New returns a Mover. consul may be nil for Status and Finalize.

@@ -9,9 +9,9 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // In every state, the advice names commands that the phase accepts, and never leaves writes waiting for a slow step.
@@ -74,7 +74,7 @@ func TestAdviceAfterAReload(t *testing.T) {
 		"not fenced, and refuses": {migrate.FencedServer{ReloadErr: failure}, true},
 		"does not respond to it":  {migrate.FencedServer{Err: failure, ReloadErr: failure}, false},
 	} {
-		refused, ok := errors.AsType[*agentapi.Error](notEnforced(migrate.Fence{{Leader: true}, tc.follower}))
+		refused, ok := errors.AsType[*problem.Cause](notEnforced(migrate.Fence{{Leader: true}, tc.follower}))
 		if !ok {
 			t.Fatalf("%s: there is no refusal", name)
 		}

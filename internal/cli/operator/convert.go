@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -45,7 +46,7 @@ its data disk responds again, it waits up to 3 minutes for that disk to catch up
 				return err
 			}
 			if st.Spec == nil {
-				return &agentapi.Error{What: "there is no log to convert", Why: "the agent has no spec", Next: "Provide one: see holdfast provision -help."}
+				return &problem.Cause{What: "there is no log to convert", Why: "the agent has no spec", Next: "Provide one: see holdfast provision -help."}
 			}
 			from, to := plan.BackendOnDisk(st), st.Spec.RaftLogStore.Backend
 			if from != to && !*force {
@@ -62,7 +63,7 @@ its data disk responds again, it waits up to 3 minutes for that disk to catch up
 				}
 			}
 			if is := plan.BackendOnDisk(st); is != to {
-				return &agentapi.Error{What: "the log was not converted", Why: fmt.Sprintf("it is still stored in %s", is), Next: "The engine's log has the cause; `holdfast status` shows its problems."}
+				return &problem.Cause{What: "the log was not converted", Why: fmt.Sprintf("it is still stored in %s", is), Next: "The engine's log has the cause; `holdfast status` shows its problems."}
 			}
 			if *asJSON {
 				return command.PrintJSON(env.Stdout, map[string]string{"node": st.Node, "from": from, "to": to})
@@ -102,7 +103,7 @@ func awaitConversion(ctx context.Context, progress io.Writer, st agentapi.Status
 		if !listens(ctx, st.Engine.HTTPAddress) {
 			closed = time.Now()
 		} else if time.Since(closed) >= respondWithin {
-			return st, &agentapi.Error{What: "the engine does not respond", Why: fmt.Sprintf("%s has accepted connections for %v", st.Engine.HTTPAddress, respondWithin),
+			return st, &problem.Cause{What: "the engine does not respond", Why: fmt.Sprintf("%s has accepted connections for %v", st.Engine.HTTPAddress, respondWithin),
 				Next: "Check the engine's log; `holdfast node status` shows its state."}
 		}
 		if !retry.Sleep(ctx, time.Second) {

@@ -17,10 +17,10 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/drill/stall"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // RunThawer runs the helper process of a drill, and returns its exit code.
@@ -116,9 +116,9 @@ func drillStall(ctx context.Context, env *command.Env, o drill.Options, asJSON b
 		}
 		return errors.Join(err, perr)
 	case ctx.Err() != nil && errors.Is(err, ctx.Err()):
-		return &agentapi.Error{What: "the drill was interrupted", Why: "a signal was received", Next: "The disk is thawed and the keys are deleted; you can run the drill again."}
+		return &problem.Cause{What: "the drill was interrupted", Why: "a signal was received", Next: "The disk is thawed and the keys are deleted; you can run the drill again."}
 	case errors.Is(err, stall.ErrFrozen):
-		return &agentapi.Error{What: "the drill cannot start", Why: err.Error(), Next: "Wait for the drill that froze it; if no drill is running, thaw it with `fsfreeze -u` and its mount point."}
+		return &problem.Cause{What: "the drill cannot start", Why: err.Error(), Next: "Wait for the drill that froze it; if no drill is running, thaw it with `fsfreeze -u` and its mount point."}
 	}
 	return err
 }

@@ -14,9 +14,9 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
@@ -268,7 +268,7 @@ func (s *serverCall) groups(ctx context.Context, partition string) ([]raftGroup,
 	for i := range groups {
 		g := &groups[i]
 		if g.address == "" {
-			return nil, &agentapi.Error{
+			return nil, &problem.Cause{
 				What: "nothing was changed", Why: "the leader of the partition " + g.partition + " was not found among the nodes that respond",
 				Next: "Specify its address with -http-addr, or select a partition with -partition; `holdfast node status` shows the leaders.",
 			}

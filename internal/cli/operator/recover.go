@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
@@ -221,13 +222,13 @@ func (r *recovery) restart(ctx context.Context, c *api.Client, node *api.NodeSto
 			}
 		}
 		if unused, err := os.Stat(path + ".unused"); err == nil && os.SameFile(written, unused) {
-			return &agentapi.Error{What: "the recovery was canceled", Why: "a leader or another server has appeared", Next: "Check `holdfast status`. If there is still no leader, run this command again."}
+			return &problem.Cause{What: "the recovery was canceled", Why: "a leader or another server has appeared", Next: "Check `holdfast status`. If there is still no leader, run this command again."}
 		}
 		if err != nil && ctx.Err() == nil {
 			last = err
 		}
 		if !retry.Sleep(ctx, 500*time.Millisecond) {
-			return &agentapi.Error{What: "there is no leader yet", Why: last.Error(), Next: "Check that all survivors are running. `holdfast status` and the engine's log show what the recovery is waiting for."}
+			return &problem.Cause{What: "there is no leader yet", Why: last.Error(), Next: "Check that all survivors are running. `holdfast status` and the engine's log show what the recovery is waiting for."}
 		}
 	}
 }

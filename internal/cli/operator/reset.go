@@ -26,6 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/datadir"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
@@ -107,7 +108,7 @@ func (r *reset) run(ctx context.Context, path string) error {
 		socket = units.DefaultSocket
 	}
 	if _, err := agentapi.NewClient(socket).Start(ctx); err != nil { // an engine stopped for the reset would otherwise stay stopped
-		return &agentapi.Error{What: "the engine has not started yet", Why: err.Error(), Next: "Start it manually or with the next apply: all other steps are complete."}
+		return &problem.Cause{What: "the engine has not started yet", Why: err.Error(), Next: "Start it manually or with the next apply: all other steps are complete."}
 	}
 	fmt.Fprintln(r.Env.Stdout, r.Env.Hint("The agent starts the engine with it; holdfast status shows when the server becomes a voter."))
 	return nil

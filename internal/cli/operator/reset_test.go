@@ -12,7 +12,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
@@ -36,7 +36,7 @@ func TestResetRefusesAnOpenStoreWithACorruptIdentity(t *testing.T) {
 	}
 	defer func() { _ = lock.Close() }()
 	_, locked := store.LockDir(dir)
-	if refusal, ok := errors.AsType[*agentapi.Error](new(reset).run(t.Context(), dir)); !ok || refusal.Why != locked.Error() {
+	if refusal, ok := errors.AsType[*problem.Cause](new(reset).run(t.Context(), dir)); !ok || refusal.Why != locked.Error() {
 		t.Errorf("got %v, want %v", refusal, locked)
 	}
 }

@@ -13,9 +13,9 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/child"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
@@ -159,7 +159,7 @@ func (o *lock) acquire(ctx context.Context, c *api.Client, key string, signals <
 			return nil, o.notAcquiredError(c, key, r.err)
 		}
 		if errors.Is(r.err, api.ErrLockLimit) {
-			return nil, &agentapi.Error{What: "did not acquire the lock " + strings.TrimSuffix(key, "/.lock"), Why: r.err.Error(),
+			return nil, &problem.Cause{What: "did not acquire the lock " + strings.TrimSuffix(key, "/.lock"), Why: r.err.Error(),
 				Next: "COMMAND was not run. Use the same -n as the other clients, or wait until the lock is unused.", Err: r.err}
 		}
 		return r.Lock, r.err
@@ -182,7 +182,7 @@ func (o *lock) notAcquiredError(c *api.Client, key string, err error) error {
 	} else if rerr == nil && o.limit > 1 {
 		why = fmt.Sprintf("%d clients hold it: holdfast kv get -recurse %s shows holders and waiters", o.limit, strings.TrimSuffix(key, ".lock"))
 	}
-	return &agentapi.Error{What: "did not acquire the lock " + strings.TrimSuffix(key, "/.lock"), Why: why, Next: "COMMAND was not run. Try again, or wait longer with -timeout.", Err: err}
+	return &problem.Cause{What: "did not acquire the lock " + strings.TrimSuffix(key, "/.lock"), Why: why, Next: "COMMAND was not run. Try again, or wait longer with -timeout.", Err: err}
 }
 
 // describeHolder names the holder of a lock. Only some clients write their name into its value.
@@ -221,5 +221,5 @@ func (o *lock) hold(l *api.Lock, words, variables []string, signals <-chan os.Si
 
 func lostLock(err error) error {
 	why := strings.TrimPrefix(err.Error(), api.ErrLockLost.Error()+": ")
-	return &agentapi.Error{What: "the lock was lost while COMMAND was running", Why: why, Next: "COMMAND was terminated. Check what it has done before you run it again.", Err: err}
+	return &problem.Cause{What: "the lock was lost while COMMAND was running", Why: why, Next: "COMMAND was terminated. Check what it has done before you run it again.", Err: err}
 }

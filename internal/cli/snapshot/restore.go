@@ -16,12 +16,12 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/archive"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 var snapshotRestoreCommand = command.Command{
@@ -162,8 +162,8 @@ func (e restoreEffects) restoresTokens() bool {
 func (o *snapshotRestore) inspect(ctx context.Context, c *api.Client, m *offline.ArchiveMeta) restoreEffects {
 	e := restoreEffects{otherCluster: o.otherCluster}
 	if s, err := c.Settings(ctx); err == nil {
-		e.aclEnabled = s.Settings[kv.SettingACL]
-		e.defaultPolicy = s.Settings[kv.SettingACLDefault]
+		e.aclEnabled = s.Settings[settings.ACL]
+		e.defaultPolicy = s.Settings[settings.ACLDefault]
 	}
 	for _, p := range m.Partitions {
 		e.snapshotHasACLs = e.snapshotHasACLs || p.ACLRows > 0

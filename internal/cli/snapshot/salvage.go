@@ -17,9 +17,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/logstore"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
@@ -82,7 +82,7 @@ func (o *snapshotSalvage) run(ctx context.Context, args []string) error {
 		return command.Refuse(err.Error(), salvageAdvice(err))
 	}
 	if found.Empty() {
-		return cmp.Or[error](o.print(found), &agentapi.Error{
+		return cmp.Or[error](o.print(found), &problem.Cause{
 			What: "no file was written", Why: "neither an intact raft snapshot nor the start of the log has any data",
 			Next: "Keep the store. Salvage another server's store or data that was set aside, or restore a backup.",
 		})

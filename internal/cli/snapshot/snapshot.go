@@ -11,10 +11,10 @@ import (
 	"os"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/archive"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 const snapshotHelp = `Save, inspect and restore snapshots of a cluster's data.
@@ -80,7 +80,7 @@ func checkSnapshot(ctx context.Context, f *os.File, identity archive.IdentityFil
 	file := command.Interruptible(ctx, plain)
 	m, err := offline.ReadArchive(file, key)
 	if err != nil && isConsulFile(file) {
-		return nil, nil, &agentapi.Error{What: f.Name() + " cannot be read", Why: "it is a Consul snapshot", Next: "Load it with `holdfast import`.", Err: err}
+		return nil, nil, &problem.Cause{What: f.Name() + " cannot be read", Why: "it is a Consul snapshot", Next: "Load it with `holdfast import`.", Err: err}
 	}
 	if err != nil {
 		return nil, nil, fmt.Errorf("%s: %w", f.Name(), err)

@@ -15,11 +15,12 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 var importCommand = command.Command{
@@ -84,7 +85,7 @@ func (o *importFile) run(ctx context.Context, file string) error {
 		}
 	}
 	if tables == nil {
-		if o.secrets == kv.SecretsReadable {
+		if o.secrets == settings.SecretsReadable {
 			return command.Usage("-secrets readable needs the import of a snapshot's ACLs, but only keys can be imported")
 		}
 		if err := o.checkKeysProtected(ctx, &in); err != nil {
@@ -119,7 +120,7 @@ func (o *importFile) importKeys(ctx context.Context, in *importSource, tables *t
 		return err
 	}
 	if there > 0 && !o.force {
-		return &agentapi.Error{What: "nothing was imported", Why: fmt.Sprintf("the cluster already has %d of the %d keys, such as %q", there, len(in.keys), example),
+		return &problem.Cause{What: "nothing was imported", Why: fmt.Sprintf("the cluster already has %d of the %d keys, such as %q", there, len(in.keys), example),
 			Next: "Use -force to overwrite them with the values in the file."}
 	}
 	if o.flags.Lookup("datacenter").Value.String() == "" { // a node knows only the quota of the local datacenter
@@ -146,7 +147,7 @@ func (o *importFile) importKeys(ctx context.Context, in *importSource, tables *t
 	}
 	i := importer{env: o.Env, c: c, partition: o.Partition, create: !o.force, total: len(in.keys)}
 	if err := i.run(ctx, in.each); err != nil {
-		return &agentapi.Error{What: fmt.Sprintf("the import is incomplete: %d of %d keys were written", i.done.Load(), len(in.keys)), Why: err.Error(),
+		return &problem.Cause{What: fmt.Sprintf("the import is incomplete: %d of %d keys were written", i.done.Load(), len(in.keys)), Why: err.Error(),
 			Next: "Run it again with -force to write them all.", Err: err}
 	}
 	return o.report(len(in.keys), there, report)
@@ -209,7 +210,7 @@ func (o *importFile) report(keys, there int, r *migrate.Report) error {
 
 // unusable wraps the error for a rejected file with its remedy.
 func unusable(name string, err error) error {
-	e := &agentapi.Error{What: "nothing was imported", Why: fmt.Sprintf("%s: %v", name, err), Err: err,
+	e := &problem.Cause{What: "nothing was imported", Why: fmt.Sprintf("%s: %v", name, err), Err: err,
 		Next: "Save it again with `consul snapshot save FILE` or `consul kv export > FILE`."}
 	switch {
 	case errors.Is(err, consuldata.ErrHoldfast):

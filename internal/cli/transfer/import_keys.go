@@ -20,10 +20,11 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // Keys are written in transactions of limited count and size. Several transactions run concurrently, so that they share
@@ -140,7 +141,7 @@ func checkValueSize(ctx context.Context, c *api.Client, partition string, larges
 	_, err := c.CAS(ctx, largest.Key, largest.Value, math.MaxUint64, api.Write{Partition: partition})
 	switch {
 	case hasStatus(err, http.StatusRequestEntityTooLarge), hasStatus(err, http.StatusBadRequest) && len(largest.Value) > kv.MaxValueBytes:
-		return &agentapi.Error{What: "nothing was imported", Why: fmt.Sprintf("the cluster refuses the largest value, which has %d bytes: %v", len(largest.Value), err),
+		return &problem.Cause{What: "nothing was imported", Why: fmt.Sprintf("the cluster refuses the largest value, which has %d bytes: %v", len(largest.Value), err),
 			Next: "Remove the key from the file, or raise limits.kv_max_value_size.", Err: err}
 	case err != nil && !hasStatus(err, http.StatusInsufficientStorage): // the import as a whole may add nothing
 		return fmt.Errorf("nothing was imported: %w", err)
@@ -153,7 +154,7 @@ func checkValueSize(ctx context.Context, c *api.Client, partition string, larges
 func checkQuota(ctx context.Context, c *api.Client, growth int64) error {
 	if status, err := c.Stores(ctx); err == nil && status.Data != nil {
 		if err := migrate.CheckQuota(*status.Data, growth); err != nil {
-			return &agentapi.Error{What: "nothing was imported", Why: err.Error(), Next: "Give the servers more memory, raise limits.data_quota, or delete data.", Err: err}
+			return &problem.Cause{What: "nothing was imported", Why: err.Error(), Next: "Give the servers more memory, raise limits.data_quota, or delete data.", Err: err}
 		}
 	}
 	return nil
@@ -165,9 +166,9 @@ func checkPrefixQuotas(ctx context.Context, c *api.Client, partition string, siz
 	usage, _ := c.Usage(ctx, api.MaxUsageTop) // it has no prefixes after an error
 	for _, p := range usage.Prefixes {
 		if need := neededUnder(ctx, c, partition, p, sizes); need > p.QuotaBytes {
-			return &agentapi.Error{What: "nothing was imported", Err: migrate.ErrQuota,
+			return &problem.Cause{What: "nothing was imported", Err: migrate.ErrQuota,
 				Why:  fmt.Sprintf("the keys under %q would use at least %d bytes, and their quota is %d", p.Prefix, need, p.QuotaBytes),
-				Next: "Raise the setting " + kv.SettingsOfPrefixQuota + p.Prefix + ", or delete keys under that prefix."}
+				Next: "Raise the setting " + settings.PrefixQuota + p.Prefix + ", or delete keys under that prefix."}
 		}
 	}
 	return nil

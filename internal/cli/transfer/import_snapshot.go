@@ -11,12 +11,12 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // tableImport imports a snapshot as a migration.
@@ -101,7 +101,7 @@ func (t *tableImport) run(ctx context.Context, o *importFile, online bool) (*mig
 		DryRun: o.dryRun, Overwrite: o.force, Merge: true, SkipUnsupported: o.skipUnsupported, AllowWiderAccess: o.allowWiderAccess, Secrets: o.secrets,
 		Online: online, Progress: printableProgress(o.Env),
 	})
-	if e, ok := errors.AsType[*agentapi.Error](err); ok && errors.Is(err, migrate.ErrConflict) && !o.force {
+	if e, ok := errors.AsType[*problem.Cause](err); ok && errors.Is(err, migrate.ErrConflict) && !o.force {
 		e.Next = "Use -force to replace it with the snapshot's."
 	}
 	if err != nil && report != nil {

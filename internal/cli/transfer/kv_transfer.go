@@ -15,10 +15,10 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 )
 
@@ -70,7 +70,7 @@ func checkExportable(ctx context.Context, c *api.Client, key string, read api.Re
 	}
 	_, err := c.GetValue(ctx, key, read)
 	if errors.Is(err, api.ErrNotFound) {
-		return &agentapi.Error{What: "nothing was exported", Why: fmt.Sprintf("the name of the key %q is not valid UTF-8, and would be altered in JSON", key),
+		return &problem.Cause{What: "nothing was exported", Why: fmt.Sprintf("the name of the key %q is not valid UTF-8, and would be altered in JSON", key),
 			Next: "Save all keys with holdfast snapshot save, or export a prefix without it."}
 	}
 	return err
@@ -105,7 +105,7 @@ not overwrite keys.
 			var all []consuldata.Entry
 			err = consuldata.Read(bytes.NewReader(data), func(e consuldata.Entry) error { all = append(all, e); return nil })
 			if err != nil {
-				return &agentapi.Error{What: "nothing was imported", Why: err.Error(), Next: "Pass the output of `holdfast kv export`, or @FILE for a file that contains it.", Err: err}
+				return &problem.Cause{What: "nothing was imported", Why: err.Error(), Next: "Pass the output of `holdfast kv export`, or @FILE for a file that contains it.", Err: err}
 			}
 			for i := range all {
 				all[i].Key = inFolder(prefix, all[i].Key)

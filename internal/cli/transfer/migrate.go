@@ -14,9 +14,9 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 var migrateCommand = command.Command{
@@ -199,10 +199,10 @@ func connectHoldfast(ctx context.Context, t *command.Target) (migrate.Target, mi
 }
 
 func unreachable(product, next string, err error) error {
-	if _, explained := errors.AsType[*agentapi.Error](err); explained {
+	if _, explained := errors.AsType[*problem.Cause](err); explained {
 		return err
 	}
-	return &agentapi.Error{What: product + " cannot be read", Why: err.Error(), Next: next, Err: err}
+	return &problem.Cause{What: product + " cannot be read", Why: err.Error(), Next: next, Err: err}
 }
 
 // awaitCutover returns a channel that is closed when the operator requests the cutover.

@@ -12,21 +12,23 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // choiceTimeout is how long a command that needs no other input waits for the choice. Scripts without
 // -secrets must complete even if they run on an unattended terminal.
 const choiceTimeout = time.Minute
 
-func isSecretStorage(s string) bool { return s == kv.SecretsHashed || s == kv.SecretsReadable }
+func isSecretStorage(s string) bool {
+	return s == settings.SecretsHashed || s == settings.SecretsReadable
+}
 
 func defineSecrets(flags *flag.FlagSet, choice *string) {
 	flags.Func("secrets", "`storage` of token secrets in Holdfast: hashed, or readable as in Consul; sets acl.secret_storage", func(s string) error {
 		if *choice = s; !isSecretStorage(s) {
-			return fmt.Errorf("use %s or %s", kv.SecretsHashed, kv.SecretsReadable)
+			return fmt.Errorf("use %s or %s", settings.SecretsHashed, settings.SecretsReadable)
 		}
 		return nil
 	})
@@ -45,7 +47,7 @@ func askSecrets(ctx context.Context, env *command.Env, from, to *migrate.Info, t
 
 func promptSecrets(ctx context.Context, in io.Reader, out io.Writer, timeout time.Duration) string {
 	fmt.Fprintf(out, "Choose how Holdfast stores the secrets of tokens. Clients keep their tokens either way.\n\n  %s: %s.\n\n  %s: %s.\n\n",
-		kv.SecretsHashed, migrate.HashedEffects, kv.SecretsReadable, migrate.ReadableEffects)
+		settings.SecretsHashed, migrate.HashedEffects, settings.SecretsReadable, migrate.ReadableEffects)
 	if timeout > 0 {
 		var cancel context.CancelFunc
 		ctx, cancel = context.WithTimeout(ctx, timeout)
@@ -54,7 +56,7 @@ func promptSecrets(ctx context.Context, in io.Reader, out io.Writer, timeout tim
 	}
 	lines := bufio.NewScanner(in)
 	for {
-		fmt.Fprintf(out, "Enter %s or %s, or use -secrets: ", kv.SecretsHashed, kv.SecretsReadable)
+		fmt.Fprintf(out, "Enter %s or %s, or use -secrets: ", settings.SecretsHashed, settings.SecretsReadable)
 		scanned := make(chan bool, 1)
 		go func() { scanned <- lines.Scan() }() // runs until the process exits if nothing is typed
 		select {

@@ -10,11 +10,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 func TestPromptSecrets(t *testing.T) {
-	for typed, want := range map[string]string{"readable\n": kv.SecretsReadable, "\nyes\n hashed \n": kv.SecretsHashed, "\n": ""} {
+	for typed, want := range map[string]string{"readable\n": settings.SecretsReadable, "\nyes\n hashed \n": settings.SecretsHashed, "\n": ""} {
 		if got := promptSecrets(t.Context(), strings.NewReader(typed), io.Discard, 0); got != want {
 			t.Errorf("%q: got %q, want %q", typed, got, want)
 		}

@@ -20,7 +20,7 @@ func TestSigners(t *testing.T) {
 		}
 		return observe.Node{Status: agentapi.Status{Spec: &agentapi.Spec{TLS: &agentapi.TLS{}}, PKI: p}}
 	}
-	down, external := observe.Node{Err: agentapi.ErrUnreachable}, node(false, "theirs")
+	down, external := observe.Node{Err: problem.ErrAgentUnreachable}, node(false, "theirs")
 	external.Status.PKI.External = true
 	for name, tc := range map[string]struct {
 		a, b                          observe.Node

@@ -8,6 +8,7 @@ package clustertest
 import (
 	"testing"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -21,7 +22,7 @@ func ThreeNodes() spec.Cluster {
 		Name: "orders", Location: spec.Location{Directory: "/srv/orders"}, Ports: agentapi.Ports{Server: 8300, HTTP: 8500},
 		Nodes:      map[string]spec.Node{"a": node, "b": node, "c": node},
 		Stores:     []spec.Store{{SizeGB: 10, FileSystem: spec.Ext4}},
-		SideDiskGB: spec.MinSideDiskGB, FailoverMode: spec.Disabled, Log: agentapi.Log{Level: "info"}, Settings: map[string]string{},
+		SideDiskGB: spec.MinSideDiskGB, FailoverMode: options.Disabled, Log: agentapi.Log{Level: "info"}, Settings: map[string]string{},
 	}
 }
 

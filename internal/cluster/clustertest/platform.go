@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // Platform is an in-memory platform. A node without an entry in Agents is unreachable.
@@ -118,7 +119,7 @@ func (a *Agent) PKI(context.Context) (agentapi.PKI, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.PKIRequests++
-	return agentapi.PKI{}, &agentapi.Error{What: "no certificates here"}
+	return agentapi.PKI{}, &problem.Cause{What: "no certificates here"}
 }
 
 // SetExternalCertificates implements agentapi.ExternalCA.

@@ -255,7 +255,7 @@ func (v *validator) checkSpecs(meant spec.Cluster) {
 	}
 	for _, name := range meant.Servers() {
 		s, _ := meant.NodeSpec(uuid.Nil().String(), name, machines) // every node has a machine
-		if e, refused := errors.AsType[*agentapi.Error](s.ValidateSecured()); refused {
+		if e, refused := errors.AsType[*problem.Cause](s.ValidateSecured()); refused {
 			v.refuse(e.Field, "Invalid value", e.Why, e.Next)
 			return
 		}

@@ -158,7 +158,7 @@ func TestPlanAddsObserversWithUpgrade(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c, at := converged(t)
 			for _, a := range at.Agents {
-				a.State.Agent, a.Rejection = tc.agent, &agentapi.Error{What: "the node spec is refused", Field: "observer_keys"}
+				a.State.Agent, a.Rejection = tc.agent, &problem.Cause{What: "the node spec is refused", Field: "observer_keys"}
 				a.State.Engine = agentapi.Engine{State: agentapi.EngineStopped}
 			}
 			at.Serve(t)

@@ -15,9 +15,9 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
@@ -131,7 +131,7 @@ func (ns Nodes) Linearizable(ctx context.Context, p platform.Platform) error {
 	defer c.Close()
 	for _, name := range ns.Partitions() {
 		read := api.Read{Consistency: api.Consistent}
-		if name != DefaultPartition {
+		if name != health.DefaultPartition {
 			read.Partition = name
 		}
 		if _, err = c.GetValue(ctx, "holdfast/ready", read); err != nil && !errors.Is(err, api.ErrNotFound) {
@@ -193,7 +193,7 @@ func (t *tokens) add(r *http.Request) {
 		ctx, cancel := context.WithTimeout(r.Context(), tokenTime)
 		defer cancel()
 		answer, err := t.p.Node(node).Agent().EngineToken(ctx)
-		if errors.Is(err, agentapi.ErrUnreachable) || ctx.Err() != nil { // the next request asks again
+		if errors.Is(err, problem.ErrAgentUnreachable) || ctx.Err() != nil { // the next request asks again
 			return
 		}
 		secret = answer.Token

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // sameAddress is a platform whose engines all listen on the same address, each on its own machine.
@@ -63,7 +64,7 @@ func TestOneAddressOnEveryNode(t *testing.T) {
 			state = "Leader"
 		}
 		nodes[name] = Node{Name: name, Status: agentapi.Status{Engine: agentapi.Engine{State: agentapi.EngineRunning, HTTPAddress: plain,
-			Stores: &api.NodeStores{Stores: []api.Store{{Partitions: []api.Partition{{Name: DefaultPartition, State: state, Term: 2}}}}}}}}
+			Stores: &api.NodeStores{Stores: []api.Store{{Partitions: []api.Partition{{Name: health.DefaultPartition, State: state, Term: 2}}}}}}}}
 	}
 	p.engines["0"] = httptest.NewServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) { t.Error("a client node received a request") }))
 	t.Cleanup(p.engines["0"].Close)

@@ -20,10 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
-
-// DefaultPartition is the partition that every cluster has.
-const DefaultPartition = health.DefaultPartition
 
 const (
 	// AgentTimeout limits the wait for one agent's response, which over SSH includes running a command. It need not
@@ -145,7 +143,7 @@ func DryRuns(ctx context.Context, p platform.Platform, specs map[string]*agentap
 		}
 	}
 	for name, a := range queryEach(ctx, p, slices.Sorted(maps.Keys(specs)), PendingTimeout, question) {
-		if _, ok := errors.AsType[*agentapi.Error](a.err); ok {
+		if _, ok := errors.AsType[*problem.Cause](a.err); ok {
 			refused[name] = a.err
 		} else if a.err == nil {
 			would[name] = agentapi.Pending{Operations: a.answer.Operations, Problems: a.answer.Problems}
@@ -191,7 +189,7 @@ func queryEach[T any](ctx context.Context, p platform.Platform, names []string, 
 func (ns Nodes) Names() []string { return slices.Sorted(maps.Keys(ns)) }
 
 // Leader returns the node that leads the default partition in the highest term, or "" if no node claims to lead it.
-func (ns Nodes) Leader() string { return ns.LeaderOf(DefaultPartition) }
+func (ns Nodes) Leader() string { return ns.LeaderOf(health.DefaultPartition) }
 
 // LeaderOf is like [Nodes.Leader] for the given partition.
 func (ns Nodes) LeaderOf(partition string) string {
@@ -207,7 +205,7 @@ func (ns Nodes) LeaderOf(partition string) string {
 // Partitions returns the sorted names of all partitions that any engine reports. The default partition is always
 // included.
 func (ns Nodes) Partitions() []string {
-	names := []string{DefaultPartition}
+	names := []string{health.DefaultPartition}
 	for _, n := range ns {
 		for _, p := range n.Partitions() {
 			names = append(names, p.Name)

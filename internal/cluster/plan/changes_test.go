@@ -10,10 +10,12 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // asKnown returns the state of the nodes of d after a successful apply.
@@ -69,9 +71,9 @@ func TestRefusals(t *testing.T) {
 	for name, tc := range map[string]change{
 		"nothing": {change: func(*spec.Cluster) {}},
 		"in-place changes": {change: func(d *spec.Cluster) {
-			d.Log.Level, d.FailoverMode, d.Binary = "debug", spec.SideDisk, "/opt/holdfast"
+			d.Log.Level, d.FailoverMode, d.Binary = "debug", options.SideDisk, "/opt/holdfast"
 			d.ServerRules.LeaveOnTerminate = true
-			d.Settings = map[string]string{spec.SettingMaxSync: "30s"}
+			d.Settings = map[string]string{settings.MaxSyncDuration: "30s"}
 			d.Stores[0].Attrs = []string{"ssd"}
 			clustertest.SetNode(d, "a", func(n *spec.Node) { n.LogStore.DisableLogCache = true })
 		}},
@@ -138,10 +140,10 @@ func TestNotices(t *testing.T) {
 	}{
 		"nothing": {},
 		"in place": {change: func(d *spec.Cluster) {
-			d.Log.Level, d.Settings = "debug", map[string]string{spec.SettingMaxSync: "30s"}
+			d.Log.Level, d.Settings = "debug", map[string]string{settings.MaxSyncDuration: "30s"}
 		}},
 		"failover to the store's own disk": {
-			change: func(d *spec.Cluster) { d.FailoverMode = spec.SideDisk },
+			change: func(d *spec.Cluster) { d.FailoverMode = options.SideDisk },
 			now: func(now map[string]Known) {
 				now["b"].SideDisk.Device = now["b"].Stores[0].Device
 			},
@@ -150,7 +152,7 @@ func TestNotices(t *testing.T) {
 			},
 		},
 		"no engine has ever run": {
-			change: func(d *spec.Cluster) { d.FailoverMode = spec.SideDisk },
+			change: func(d *spec.Cluster) { d.FailoverMode = options.SideDisk },
 			now: func(now map[string]Known) {
 				for name := range now {
 					now[name] = Known{}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
@@ -26,7 +27,7 @@ func TestDescribe(t *testing.T) {
 		clustertest.SetNode(&d, name, func(n *spec.Node) { n.Stores = make([]platform.Device, 2) })
 	}
 	d.Stores = append(d.Stores, spec.Store{SizeGB: 3, FileSystem: spec.XFS, Attrs: []string{"ssd"}})
-	d.FailoverMode, d.Log, d.SideDiskGB = spec.AmongStores, agentapi.Log{Level: "warn", Buffering: new(agentapi.DefaultBuffering)}, 30
+	d.FailoverMode, d.Log, d.SideDiskGB = options.AmongStores, agentapi.Log{Level: "warn", Buffering: new(agentapi.DefaultBuffering)}, 30
 	d.ServerRules.RejoinAfterLeave = true
 	clustertest.SetNode(&d, "c", func(n *spec.Node) { n.LogStore.Backend = "boltdb" })
 	want := d

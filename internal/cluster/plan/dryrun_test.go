@@ -22,7 +22,7 @@ func TestDryRun(t *testing.T) {
 	got := DryRun(observe.Pending{"b": op("provision", "run step tune: it was never done"), "a": op("disks", "make ext4 on /dev/sdb"),
 		"c": {Problems: []agentapi.Problem{{What: "no disk fits", Why: "all are too small", Next: "Add one."},
 			{What: "the backup directory is missing", Why: "/backup is not there", Next: "Make it.", Beside: true}}}},
-		map[string]error{"d": &agentapi.Error{What: "the disks are refused", Why: "none fits", Next: "Add one."}}, Operations{{Node: "a", Text: "grow disk x"}})
+		map[string]error{"d": &problem.Cause{What: "the disks are refused", Why: "none fits", Next: "Add one."}}, Operations{{Node: "a", Text: "grow disk x"}})
 	want := []problem.Error{
 		{What: "An agent rejects this change", Why: "node d: the disks are refused: none fits", Next: "Add one."},
 		{What: "An apply would fail", Why: "node c: no disk fits: all are too small. Add one.", Next: "Fix this first. This step changed nothing."},

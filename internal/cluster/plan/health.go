@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 const certificateExpired = "A certificate has expired"
@@ -72,7 +73,7 @@ const minSideDiskRatio = 2.0 / 3
 
 // MirrorsWrites reports whether every write goes to the data disk and the side disk concurrently.
 func MirrorsWrites(want spec.Cluster) bool {
-	d, err := time.ParseDuration(want.Settings[spec.SettingHedge])
+	d, err := time.ParseDuration(want.Settings[settings.Hedge])
 	return err == nil && d == 0
 }
 
@@ -98,5 +99,5 @@ func SlowSideDisks(want spec.Cluster, nodes observe.Nodes) []problem.Error {
 		return nil
 	}
 	return []problem.Error{{Field: "settings", What: "Side disks are too slow to hide a stall", Why: strings.Join(lines, "\n"),
-		Next: "With " + spec.SettingHedge + ` at "0s" they receive every write, and may be lagging when a data disk hangs. Use side disks as fast as the data disks, or set it to "auto".`}}
+		Next: "With " + settings.Hedge + ` at "0s" they receive every write, and may be lagging when a data disk hangs. Use side disks as fast as the data disks, or set it to "auto".`}}
 }

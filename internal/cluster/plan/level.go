@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // The engines of this release raise the format level to the floor by themselves. An apply raises it only beyond that, or for a
@@ -54,7 +55,7 @@ func (b Baseline) levelOperations(want spec.Cluster, ops Operations) (all Operat
 		changes = oldData
 	}
 	if applyRaises(want, release) && (changes || !b.LevelRaised) {
-		all = append(all, RaisesLevel(observe.DefaultPartition))
+		all = append(all, RaisesLevel(health.DefaultPartition))
 	}
 	return all
 }
@@ -73,7 +74,7 @@ func UnobservedLevel(want spec.Cluster, version string, oldData, unraised bool) 
 		all = append(all, UpgradesData())
 	}
 	if unraised && applyRaises(want, release) {
-		all = append(all, RaisesLevel(observe.DefaultPartition))
+		all = append(all, RaisesLevel(health.DefaultPartition))
 	}
 	return all
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -85,7 +86,7 @@ func moveOperations(old, want spec.Cluster, name string) Operations {
 // Stranded reports whether a node's engine runs at its previous address and has no leader. It serves nothing, and the
 // others may need it for a quorum.
 func Stranded(n observe.Node) bool {
-	p, _ := n.Partition(observe.DefaultPartition)
+	p, _ := n.Partition(health.DefaultPartition)
 	return n.EngineRunning() && p.Leader == "" && slices.Contains(attributes(n.Status.Engine.RestartRequired), ReasonAddress)
 }
 
@@ -146,5 +147,5 @@ func Reinstalls(want spec.Cluster) Operations {
 			Text: "set up its machine with its existing disks, and restart the engine if it is out of date"})
 	}
 	all = all.With(UnobservedLevel(want, want.BinaryVersion, true, true)...)
-	return all.With(settings(nil, want.Settings)...)
+	return all.With(settingChanges(nil, want.Settings)...)
 }

@@ -16,6 +16,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // generation returns three SSH machines with instance IDs. The nodes in moved have new addresses, and those in replaced new IDs.
@@ -37,9 +39,9 @@ func generation(moved, replaced string) spec.Cluster {
 func serving(running, leader string) observe.Nodes {
 	all := observe.Nodes{}
 	for _, name := range []string{"a", "b", "c"} {
-		n := observe.Node{Name: name, Err: agentapi.ErrUnreachable}
+		n := observe.Node{Name: name, Err: problem.ErrAgentUnreachable}
 		if strings.Contains(running, name) {
-			p := api.Partition{Name: observe.DefaultPartition, State: "Follower", Leader: leader}
+			p := api.Partition{Name: health.DefaultPartition, State: "Follower", Leader: leader}
 			if name == leader {
 				p.State = "Leader"
 			}

@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // A backup has no settings, so the plan must say if the restored keys are unprotected.
@@ -17,9 +18,9 @@ func TestRestoreNamesOpenAccess(t *testing.T) {
 		open     bool
 	}{
 		"no settings":     {nil, true},
-		"only the policy": {map[string]string{spec.SettingACLPolicy: "deny"}, true},
-		"only enabled":    {map[string]string{spec.SettingACL: "true"}, true},
-		"default deny":    {map[string]string{spec.SettingACL: "true", spec.SettingACLPolicy: "deny"}, false},
+		"only the policy": {map[string]string{settings.ACLDefault: "deny"}, true},
+		"only enabled":    {map[string]string{settings.ACL: "true"}, true},
+		"default deny":    {map[string]string{settings.ACL: "true", settings.ACLDefault: "deny"}, false},
 	} {
 		text := Restores(spec.Cluster{RestoreFrom: "backup.snap", Settings: tc.settings}).Text
 		if strings.Contains(text, "no token is needed") != tc.open {

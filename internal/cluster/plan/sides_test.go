@@ -9,6 +9,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 func TestSlowSides(t *testing.T) {
@@ -25,7 +26,7 @@ func TestSlowSides(t *testing.T) {
 		"automatic hedge":  {"auto", 750, 20, ""},
 	} {
 		t.Run(name, func(t *testing.T) {
-			want := spec.Cluster{Settings: map[string]string{spec.SettingHedge: tc.hedge}, Nodes: map[string]spec.Node{"a": {}, "b": {}}}
+			want := spec.Cluster{Settings: map[string]string{settings.Hedge: tc.hedge}, Nodes: map[string]spec.Node{"a": {}, "b": {}}}
 			rates := &agentapi.Rates{
 				Data: []agentapi.DiskRate{{Path: "/d", IOPS: 3000, BandwidthBytes: 140e6}},
 				Side: agentapi.DiskRate{IOPS: tc.iops, BandwidthBytes: tc.mb * 1e6},

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // specPrefix starts the text of an operation that changes an attribute of a spec.
@@ -50,7 +51,7 @@ func For(id string, old, want spec.Cluster, b Baseline) Operations {
 		ops = append(ops, removes(old, want, name))
 	}
 	ops = append(ops, b.levelOperations(want, ops)...)
-	return ops.withDrains(old, want).With(settings(old.Settings, want.Settings)...)
+	return ops.withDrains(old, want).With(settingChanges(old.Settings, want.Settings)...)
 }
 
 // nodeOperations returns the operations for a node that stays in the cluster. changes lists the differences between its
@@ -110,7 +111,7 @@ func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []
 	return ops
 }
 
-func settings(old, want map[string]string) Operations {
+func settingChanges(old, want map[string]string) Operations {
 	var all Operations
 	names := slices.Concat(slices.Collect(maps.Keys(old)), slices.Collect(maps.Keys(want)))
 	slices.Sort(names)
@@ -128,7 +129,7 @@ func ForNew(want spec.Cluster) Operations {
 	for _, name := range want.Names() {
 		all = append(all, Creates(want, name))
 	}
-	all = all.With(settings(nil, want.Settings)...)
+	all = all.With(settingChanges(nil, want.Settings)...)
 	if want.NeedsSetup() {
 		all = all.With(Setup(want)...)
 	}
@@ -200,9 +201,9 @@ func Restores(want spec.Cluster) Operation {
 		step += " with its sessions, locks and ACL tokens, including tokens that were deleted since"
 	}
 	switch {
-	case want.Settings[spec.SettingACL] != "true":
+	case want.Settings[settings.ACL] != "true":
 		step += " (ACLs are disabled: no token is needed to access the keys)"
-	case want.Settings[spec.SettingACLPolicy] != "deny":
+	case want.Settings[settings.ACLDefault] != "deny":
 		step += " (the default ACL policy is allow: no token is needed to access the keys)"
 	}
 	return Operation{Kind: KindRestore, Text: step}

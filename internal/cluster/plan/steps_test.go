@@ -15,6 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // converged returns the observation of a cluster that matches d, and runs the binary with the sum "old".
@@ -40,7 +42,7 @@ func (o Observation) change(name string, change func(*agentapi.Status)) {
 }
 
 func (o Observation) silence(name string) {
-	o.Nodes[name] = observe.Node{Name: name, Err: agentapi.ErrUnreachable}
+	o.Nodes[name] = observe.Node{Name: name, Err: problem.ErrAgentUnreachable}
 }
 
 func TestFor(t *testing.T) {
@@ -91,7 +93,7 @@ func TestFor(t *testing.T) {
 			change: func(d *spec.Cluster) {
 				withoutCache(d)
 				clustertest.SetNode(d, "b", func(n *spec.Node) { n.LogStore.Backend = "boltdb" })
-				d.Settings = map[string]string{spec.SettingMaxSync: "30s"}
+				d.Settings = map[string]string{settings.MaxSyncDuration: "30s"}
 			},
 			want: []string{"node a: spec: " + noCache, "node b: spec: raft_logstore.backend: wal → boltdb",
 				"node a: restart engine (" + noCache + ")", "node b: convert its log from wal to boltdb (a restart of the engine)",

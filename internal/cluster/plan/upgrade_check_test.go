@@ -15,6 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 func TestCheckBinary(t *testing.T) {
@@ -29,15 +31,15 @@ func TestCheckBinary(t *testing.T) {
 		level    api.Level
 	}
 	formats := func(c cluster) Formats {
-		f := Formats{Nodes: observe.Nodes{}, Levels: map[string]api.Level{observe.DefaultPartition: c.level}}
+		f := Formats{Nodes: observe.Nodes{}, Levels: map[string]api.Level{health.DefaultPartition: c.level}}
 		s := &agentapi.Spec{Servers: []agentapi.Server{{Name: "a", Voter: true}, {Name: "b", Voter: true}, {Name: "c", Voter: true}}}
 		for i, server := range s.Servers {
 			n := observe.Node{Name: server.Name, Status: agentapi.Status{Agent: c.agent, Spec: s, Stores: []agentapi.StoreStatus{{Level: c.recorded}}}}
 			if !c.stopped {
-				n.Status.Engine.Stores = &api.NodeStores{Stores: []api.Store{{Partitions: []api.Partition{{Name: observe.DefaultPartition}}}}}
+				n.Status.Engine.Stores = &api.NodeStores{Stores: []api.Store{{Partitions: []api.Partition{{Name: health.DefaultPartition}}}}}
 			}
 			if i < c.silent {
-				n = observe.Node{Name: server.Name, Err: agentapi.ErrUnreachable}
+				n = observe.Node{Name: server.Name, Err: problem.ErrAgentUnreachable}
 			}
 			f.Nodes[server.Name] = n
 		}

@@ -289,7 +289,7 @@ func (p Pending) Lines() []string {
 
 // Communicator connects to one node. It is safe for concurrent use.
 type Communicator interface {
-	// Agent returns a client for the node's agent. Its calls return a wrapped agentapi.ErrUnreachable if the agent does
+	// Agent returns a client for the node's agent. Its calls return a wrapped problem.ErrAgentUnreachable if the agent does
 	// not respond.
 	Agent() *agentapi.Client
 	// DialContext connects to an address as seen from the node (its API may

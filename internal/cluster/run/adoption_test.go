@@ -15,6 +15,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -68,7 +69,7 @@ func TestAdopted(t *testing.T) {
 		"all are unreachable": {silent: []string{"a", "b", "c"}, change: func(d *spec.Cluster) { delete(d.Nodes, "c") }}, // checked again later
 		"allowed changes": {change: func(d *spec.Cluster) {
 			d.Location.Machines["a"] = spec.Machine{User: "root", Address: "a.example.com", ClusterAddress: "127.0.9.1"}
-			d.SideDiskGB, d.FailoverMode = 100, spec.SideDisk
+			d.SideDiskGB, d.FailoverMode = 100, options.SideDisk
 		}},
 		"another node": {silent: []string{"d"}, change: func(d *spec.Cluster) {
 			d.Nodes["d"] = d.Nodes["a"]

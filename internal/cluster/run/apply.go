@@ -96,7 +96,7 @@ func (w *Apply) gracePeriod(err error) time.Duration {
 		return gracePeriodSSH
 	case !w.Want.Location.Remote():
 		return gracePeriod
-	case errors.Is(err, agentapi.ErrUnreachable):
+	case errors.Is(err, problem.ErrAgentUnreachable):
 		return gracePeriodSSH
 	case engine, passes:
 		return gracePeriodSystemd

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 func TestSettingsChange(t *testing.T) {
@@ -184,7 +185,7 @@ func TestReach(t *testing.T) {
 	}{
 		"for a while":  {silent: gracePeriodSSH / 2, most: gracePeriodSSH/2 + pollIntervalSSH},
 		"permanently":  {silent: time.Hour, most: gracePeriodSSH + pollIntervalSSH},
-		"it refuses":   {answer: &agentapi.Error{What: "no"}},
+		"it refuses":   {answer: &problem.Cause{What: "no"}},
 		"it is broken": {answer: errors.New("broken")},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -193,12 +194,12 @@ func TestReach(t *testing.T) {
 				start := time.Now()
 				err := w.retryUnreachable(t.Context(), func() error {
 					if time.Since(start) < tc.silent {
-						return fmt.Errorf("node b: %w", agentapi.ErrUnreachable)
+						return fmt.Errorf("node b: %w", problem.ErrAgentUnreachable)
 					}
 					return tc.answer
 				})
 				if tc.silent > gracePeriodSSH {
-					tc.answer = agentapi.ErrUnreachable
+					tc.answer = problem.ErrAgentUnreachable
 				}
 				if !errors.Is(err, tc.answer) {
 					t.Errorf("got %v", err)
@@ -213,8 +214,8 @@ func TestReach(t *testing.T) {
 
 // TestSlowFailure checks which requests are repeated if each failure takes longer than the grace period.
 func TestSlowFailure(t *testing.T) {
-	broken := fmt.Errorf("%w: %w", agentapi.ErrUnreachable, io.EOF)
-	timedOut := fmt.Errorf("%w: %w", agentapi.ErrUnreachable, context.DeadlineExceeded)
+	broken := fmt.Errorf("%w: %w", problem.ErrAgentUnreachable, io.EOF)
+	timedOut := fmt.Errorf("%w: %w", problem.ErrAgentUnreachable, context.DeadlineExceeded)
 	for name, tc := range map[string]struct {
 		failures []error // the agent responds after these
 		want     error

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // An agent sets up its node in order, and stops at the first part that fails. Whatever else then fails on that node is a
@@ -60,11 +61,11 @@ func firstProblem(all []agentapi.Problem) *agentapi.Problem {
 // blockedError reports the problem of a node's agent.
 type blockedError struct {
 	node  string
-	cause *agentapi.Error
+	cause *problem.Cause
 }
 
 func problemError(node string, p agentapi.Problem) error {
-	return blockedError{node: node, cause: &agentapi.Error{What: p.What, Why: p.Why, Next: p.Next}}
+	return blockedError{node: node, cause: &problem.Cause{What: p.What, Why: p.Why, Next: p.Next}}
 }
 
 func (e blockedError) Error() string { return "node " + e.node + ": " + e.cause.Error() }

@@ -88,7 +88,7 @@ func (w *Apply) awaitDisks(ctx context.Context) {
 	for first := true; len(specs) > 0 && time.Now().Before(deadline); first = false {
 		_, refused := observe.DryRuns(ctx, p, specs, w.Secrets)
 		maps.DeleteFunc(specs, func(name string, _ *agentapi.Spec) bool {
-			e, ok := errors.AsType[*agentapi.Error](refused[name])
+			e, ok := errors.AsType[*problem.Cause](refused[name])
 			return !ok || !e.DiskAbsent
 		})
 		if first && len(specs) > 0 {

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -152,7 +153,7 @@ func (w *Apply) retryUnreachable(ctx context.Context, ask func() error) error {
 	start := time.Now()
 	for first := true; ; first = false {
 		err := ask()
-		if !errors.Is(err, agentapi.ErrUnreachable) || ctx.Err() != nil {
+		if !errors.Is(err, problem.ErrAgentUnreachable) || ctx.Err() != nil {
 			return err
 		}
 		brokeOnce := first && !errors.Is(err, context.DeadlineExceeded)

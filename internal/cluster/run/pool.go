@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -93,7 +94,7 @@ type Pool struct {
 
 // Prepare observes the pool, and returns why it cannot be converged. It changes nothing.
 func (p *Pool) Prepare(ctx context.Context) error {
-	if p.Servers.Nodes.Health().Leaders[observe.DefaultPartition] == "" {
+	if p.Servers.Nodes.Health().Leaders[health.DefaultPartition] == "" {
 		return &problem.Cause{What: "the health of client nodes cannot be checked", Err: errNoLeader, Next: "Apply the cluster first."}
 	}
 	if p.Servers.Nodes[p.Servers.source].Status.Agent.Support().TooOld() {

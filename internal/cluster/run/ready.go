@@ -37,7 +37,7 @@ func (w *Apply) waitFor(ctx context.Context, names []string) error {
 		why := notReady(nodes, verdict)
 		if why == nil {
 			if why = nodes.Linearizable(ctx, w.Platform); why == nil {
-				w.Step("ready: node %s is the leader", verdict.Leaders[observe.DefaultPartition])
+				w.Step("ready: node %s is the leader", verdict.Leaders[health.DefaultPartition])
 				return nil
 			}
 			why = fmt.Errorf("no consistent read has succeeded yet: %w", why)
@@ -129,7 +129,7 @@ func notReady(nodes observe.Nodes, verdict health.Verdict) error {
 			return errors.New(findings[i].Problem())
 		}
 	}
-	if verdict.Leaders[observe.DefaultPartition] == "" {
+	if verdict.Leaders[health.DefaultPartition] == "" {
 		return errNoLeader
 	}
 	if findings := verdict.Of(""); len(findings) > 0 {

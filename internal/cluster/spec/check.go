@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -31,7 +32,7 @@ func Warnings(d Cluster) []problem.Error {
 
 // UnusedSideDisk is the warning for a configuration that sets side_disk, if none of its valid failover modes uses one.
 func UnusedSideDisk(d Cluster) []problem.Error {
-	if len(d.Stores) < 2 || d.FailoverMode == SideDisk { // Contradictions refuses the latter
+	if len(d.Stores) < 2 || d.FailoverMode == options.SideDisk { // Contradictions refuses the latter
 		return nil
 	}
 	return []problem.Error{{Field: "side_disk", What: "The side disk is not used",
@@ -78,14 +79,14 @@ func Contradictions(d Cluster) []problem.Error {
 		all = append(all, *p)
 	}
 	switch n := len(d.Stores); {
-	case d.FailoverMode == AmongStores && n == 1:
+	case d.FailoverMode == options.AmongStores && n == 1:
 		add("wal_failover.mode", "No store to fail over to",
 			fmt.Sprintf("wal_failover.mode = %q with %d store: a log fails over to another store of its node", d.FailoverMode, n),
-			fmt.Sprintf("Add a store, or use %q.", SideDisk))
-	case d.FailoverMode == SideDisk && n > 1:
+			fmt.Sprintf("Add a store, or use %q.", options.SideDisk))
+	case d.FailoverMode == options.SideDisk && n > 1:
 		add("wal_failover.mode", "A side disk requires a single store",
 			fmt.Sprintf("wal_failover.mode = %q with %d stores: a side disk is supported only on nodes with one store", d.FailoverMode, n),
-			fmt.Sprintf("Use %q: each store's log fails over to the next store.", AmongStores))
+			fmt.Sprintf("Use %q: each store's log fails over to the next store.", options.AmongStores))
 	}
 	if d.Ports.HTTPS != 0 && (d.Ports.HTTPS == d.Ports.HTTP || d.Ports.HTTPS == d.Ports.Server) {
 		add("ports.https", "One port for two listeners", fmt.Sprintf("ports.https = %d is the port of another listener too", d.Ports.HTTPS), "Use a separate port for each; Consul's are 8300, 8500 and 8501.")

@@ -16,13 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
-)
-
-// Modes of failover.
-const (
-	Disabled    = options.Disabled
-	SideDisk    = options.SideDisk
-	AmongStores = options.AmongStores
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // File systems of stores.
@@ -314,4 +308,4 @@ func (d Cluster) Endpoints(machines map[string]platform.Machine) map[string]stri
 }
 
 // NeedsSetup reports whether a new cluster must refuse clients until it is restored and has its ACL settings.
-func (c Cluster) NeedsSetup() bool { return c.RestoreFrom != "" || c.Settings[SettingACL] == "true" }
+func (c Cluster) NeedsSetup() bool { return c.RestoreFrom != "" || c.Settings[settings.ACL] == "true" }

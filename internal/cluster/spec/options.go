@@ -16,9 +16,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
-func invalid(e *agentapi.Error) problem.Error {
+func invalid(e *problem.Cause) problem.Error {
 	return problem.Error{Field: e.Field, What: "Invalid value", Why: e.Why, Next: e.Next}
 }
 
@@ -107,7 +108,7 @@ func misplacedLogFile(d Cluster) *problem.Error {
 
 // openHTTPS warns if HTTPS requires neither a certificate nor a token.
 func openHTTPS(d Cluster) *problem.Error {
-	if v := d.Options.VerifyIncoming; v == nil || *v || d.Settings["acl.enabled"] == "true" && d.Settings[SettingACLPolicy] == "deny" {
+	if v := d.Options.VerifyIncoming; v == nil || *v || d.Settings["acl.enabled"] == "true" && d.Settings[settings.ACLDefault] == "deny" {
 		return nil
 	}
 	return &problem.Error{Field: "verify_incoming", What: "The HTTPS API needs no credentials",

@@ -11,18 +11,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
-)
-
-// The settings that planning refers to.
-const (
-	SettingThreshold = settings.UnhealthyOpThreshold
-	SettingMaxSync   = settings.MaxSyncDuration
-	SettingHedge     = settings.Hedge
-	SettingACL       = settings.ACL
-	SettingACLPolicy = settings.ACLDefault
-	SettingTokens    = settings.EnforceAgentTokens
 )
 
 // Observed returns those of the cluster's current settings (have) that should be compared with the configuration (want). It
@@ -126,7 +117,7 @@ func wildcardExclusions(set map[string]string) (all []problem.Error) {
 
 // ThresholdAboveSync returns a warning if the mode enables failover but the settings, including defaults, prevent it.
 func ThresholdAboveSync(set map[string]string, mode string) *problem.Error {
-	if mode == Disabled {
+	if mode == options.Disabled {
 		return nil
 	}
 	value := func(name string) (string, time.Duration) {
@@ -141,8 +132,8 @@ func ThresholdAboveSync(set map[string]string, mode string) *problem.Error {
 		}
 		return v, d
 	}
-	threshold, t := value(SettingThreshold)
-	maxSync, m := value(SettingMaxSync)
+	threshold, t := value(settings.UnhealthyOpThreshold)
+	maxSync, m := value(settings.MaxSyncDuration)
 	if t < 0 || m < 0 || t <= m {
 		return nil
 	}
@@ -150,7 +141,7 @@ func ThresholdAboveSync(set map[string]string, mode string) *problem.Error {
 		Field: "settings",
 		What:  "These settings turn failover off",
 		Why: fmt.Sprintf("%s is %s, above %s, which is %s: no log fails over, whatever wal_failover.mode is",
-			SettingThreshold, threshold, SettingMaxSync, maxSync),
+			settings.UnhealthyOpThreshold, threshold, settings.MaxSyncDuration, maxSync),
 		Next: "This is how to disable failover without restarting the engines. To enable it, set the threshold below the other setting.",
 	}
 }

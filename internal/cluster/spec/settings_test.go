@@ -23,16 +23,16 @@ func TestWildcardExclusionWarns(t *testing.T) {
 // FuzzCheckSetting checks that the provider accepts exactly the settings that the engine accepts, except those
 // that the servers manage.
 func FuzzCheckSetting(f *testing.F) {
-	f.Add(SettingMaxSync, "20s")
-	f.Add(SettingMaxSync, "99ms")
-	f.Add(SettingThreshold, "1m0.000000001s")
-	f.Add(SettingThreshold, "-1s")
-	f.Add(SettingHedge, "auto")
-	f.Add(SettingHedge, "0s")
-	f.Add(SettingThreshold, "auto")
+	f.Add(settings.MaxSyncDuration, "20s")
+	f.Add(settings.MaxSyncDuration, "99ms")
+	f.Add(settings.UnhealthyOpThreshold, "1m0.000000001s")
+	f.Add(settings.UnhealthyOpThreshold, "-1s")
+	f.Add(settings.Hedge, "auto")
+	f.Add(settings.Hedge, "0s")
+	f.Add(settings.UnhealthyOpThreshold, "auto")
 	f.Add("storage", "1s")
-	f.Add(SettingACL, "true")
-	f.Add(SettingACLPolicy, "1s")
+	f.Add(settings.ACL, "true")
+	f.Add(settings.ACLDefault, "1s")
 	f.Add("quota.prefix.team/", "1.5MiB")
 	f.Add("quota.prefix.team/", "0")
 	f.Add("quota.prefix.", "1MiB")
@@ -48,17 +48,17 @@ func FuzzCheckSetting(f *testing.F) {
 
 // Omitting an ACL setting never resets it.
 func TestACLSettings(t *testing.T) {
-	have := map[string]string{SettingACL: "true", SettingACLPolicy: "deny", SettingMaxSync: "30s"}
-	if diff := cmp.Diff(map[string]string{SettingACL: "true", SettingMaxSync: "30s"}, Observed(have, map[string]string{SettingACL: "false"})); diff != "" {
+	have := map[string]string{settings.ACL: "true", settings.ACLDefault: "deny", settings.MaxSyncDuration: "30s"}
+	if diff := cmp.Diff(map[string]string{settings.ACL: "true", settings.MaxSyncDuration: "30s"}, Observed(have, map[string]string{settings.ACL: "false"})); diff != "" {
 		t.Error(diff)
 	}
 	if Observed(nil, have) != nil {
 		t.Error("unobserved settings: got a map, want nil")
 	}
-	if p := CheckSettingsKept(have, map[string]string{SettingACL: "false"}); p == nil || !strings.Contains(p.Error(), SettingACLPolicy) {
+	if p := CheckSettingsKept(have, map[string]string{settings.ACL: "false"}); p == nil || !strings.Contains(p.Error(), settings.ACLDefault) {
 		t.Errorf("with an ACL setting omitted: got %v, want an error that names it", p)
 	}
-	if p := CheckSettingsKept(have, map[string]string{SettingACL: "false", SettingACLPolicy: "deny"}); p != nil {
+	if p := CheckSettingsKept(have, map[string]string{settings.ACL: "false", settings.ACLDefault: "deny"}); p != nil {
 		t.Errorf("with no ACL setting omitted: got %v, want nil", p)
 	}
 }

@@ -6,7 +6,9 @@ package spec
 import (
 	"testing"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 func TestThresholdAboveSync(t *testing.T) {
@@ -15,14 +17,14 @@ func TestThresholdAboveSync(t *testing.T) {
 		mode string
 		warn bool
 	}{
-		"defaults":                    {nil, Disabled, false},
-		"disabled anyway":             {map[string]string{SettingThreshold: "2s", SettingMaxSync: "1s"}, Disabled, false},
-		"below the default":           {map[string]string{SettingThreshold: "30s"}, SideDisk, false},
-		"above the default":           {map[string]string{SettingThreshold: "41s"}, AmongStores, true},
-		"above what is set":           {map[string]string{SettingThreshold: "2s", SettingMaxSync: "1s"}, SideDisk, true},
-		"equal":                       {map[string]string{SettingThreshold: "1s", SettingMaxSync: "1s"}, SideDisk, false},
-		"below the default threshold": {map[string]string{SettingMaxSync: "99ms"}, SideDisk, true},
-		"what does not parse":         {map[string]string{SettingThreshold: "long"}, SideDisk, false},
+		"defaults":                    {nil, options.Disabled, false},
+		"disabled anyway":             {map[string]string{settings.UnhealthyOpThreshold: "2s", settings.MaxSyncDuration: "1s"}, options.Disabled, false},
+		"below the default":           {map[string]string{settings.UnhealthyOpThreshold: "30s"}, options.SideDisk, false},
+		"above the default":           {map[string]string{settings.UnhealthyOpThreshold: "41s"}, options.AmongStores, true},
+		"above what is set":           {map[string]string{settings.UnhealthyOpThreshold: "2s", settings.MaxSyncDuration: "1s"}, options.SideDisk, true},
+		"equal":                       {map[string]string{settings.UnhealthyOpThreshold: "1s", settings.MaxSyncDuration: "1s"}, options.SideDisk, false},
+		"below the default threshold": {map[string]string{settings.MaxSyncDuration: "99ms"}, options.SideDisk, true},
+		"what does not parse":         {map[string]string{settings.UnhealthyOpThreshold: "long"}, options.SideDisk, false},
 	} {
 		p := ThresholdAboveSync(tc.set, tc.mode)
 		if (p != nil) != tc.warn {

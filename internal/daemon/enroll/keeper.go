@@ -18,10 +18,10 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -100,7 +100,7 @@ func Start(ctx context.Context, o Options) (*Keeper, error) {
 		case ctx.Err() != nil:
 			return nil, ctx.Err()
 		case permanent && !o.Patient:
-			return nil, &agentapi.Error{What: "the node cannot obtain a certificate", Why: failure.Why, Next: failure.Next}
+			return nil, &problem.Cause{What: "the node cannot obtain a certificate", Why: failure.Why, Next: failure.Next}
 		}
 		o.Logger.Warn("waiting for a certificate", "why", failure.Why, "next", failure.Next)
 		if !retry.Sleep(ctx, jitter(delay)) {

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/ownership"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -25,13 +26,13 @@ import (
 // initial restore. Package ownership has the reasons.
 
 // identify returns the identity of an object during an apply.
-func (b *base) identify(ctx context.Context, w *Where, kind, id string) env.Object {
-	return env.Object{ClusterID: b.env.ClusterOf(ctx, w.target()), Kind: kind, Name: strings.ToLower(id)}
+func (b *base) identify(ctx context.Context, w *Where, kind, id string) ownership.Object {
+	return ownership.Object{ClusterID: b.env.ClusterOf(ctx, w.target()), Kind: kind, Name: strings.ToLower(id)}
 }
 
 // adopts reports whether a new resource may adopt an existing object, and records the adoption if so. The parameter own is true
 // if the object matches the configuration, or is that of the resource's predecessor.
-func (b *base) adopts(ctx context.Context, c *api.Client, o env.Object, modifyIndex uint64, own bool) (bool, error) {
+func (b *base) adopts(ctx context.Context, c *api.Client, o ownership.Object, modifyIndex uint64, own bool) (bool, error) {
 	if !own {
 		restored, err := env.Restored(ctx, c)
 		if err != nil || !restored.HasACL(modifyIndex) {
@@ -42,7 +43,7 @@ func (b *base) adopts(ctx context.Context, c *api.Client, o env.Object, modifyIn
 }
 
 // bequest records that the destruction of a replaced resource has left its object to the creation.
-func bequest(o env.Object) env.Object {
+func bequest(o ownership.Object) ownership.Object {
 	o.Kind = "replaced " + o.Kind
 	return o
 }

@@ -76,15 +76,15 @@ func (b *base) plan(ctx context.Context, req resource.ModifyPlanRequest, resp *r
 		return ownership.Cluster{}
 	}
 	before, after := b.env.ClustersOf(ctx, from, to)
-	had := env.Object{ClusterID: before.ID, Kind: c.kind, Name: c.had}
-	wants := env.Object{ClusterID: after.ID, Kind: c.kind, Name: c.wants}
+	had := ownership.Object{ClusterID: before.ID, Kind: c.kind, Name: c.had}
+	wants := ownership.Object{ClusterID: after.ID, Kind: c.kind, Name: c.wants}
 	in := ownership.Intent{OwnsIn: after.Certainty, DropsIn: before.Certainty}
 	var warning diag.Diagnostic
 	switch {
 	case to == nil, c.vacates:
 		wants.Name = ""
 	case from != nil && had == wants:
-		in.Keeps = map[env.Object]bool{had: true}
+		in.Keeps = map[ownership.Object]bool{had: true}
 	case from != nil && before == after && c.renames:
 		in.Obstacle = "a renamed " + c.kind + " cannot take the place of another one"
 	default:
@@ -95,7 +95,7 @@ func (b *base) plan(ctx context.Context, req resource.ModifyPlanRequest, resp *r
 		}
 	}
 	if from != nil && !in.Keeps[had] {
-		in.Drops = []env.Object{had}
+		in.Drops = []ownership.Object{had}
 	}
 	if wants.Name != "" {
 		in.Owns = []ownership.Scope{{Object: wants}}

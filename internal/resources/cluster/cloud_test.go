@@ -14,7 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -41,11 +41,11 @@ func TestObserveCloud(t *testing.T) {
 		told    string
 	}{
 		"the firewall": {pending: platform.Pending{"": {{Text: "create firewall rule holdfast-orders-nodes"}}}, want: []string{"gce: create firewall rule holdfast-orders-nodes"}},
-		"unresponsive": {err: &problem.Cause{What: "what is in the project", Err: fmt.Errorf("disks.list: %w", gce.ErrTemporary)}, want: []string{}, told: plan.NoCloud},
-		"refused":      {err: &problem.Cause{What: "disk d cannot be changed as requested", Err: gce.ErrTaken}, want: []string{}},
+		"unresponsive": {err: &problem.Cause{What: "what is in the project", Err: fmt.Errorf("disks.list: %w", model.ErrTemporary)}, want: []string{}, told: plan.NoCloud},
+		"refused":      {err: &problem.Cause{What: "disk d cannot be changed as requested", Err: model.ErrTaken}, want: []string{}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			v := observeCluster(t.Context(), &planning{pending: tc.pending, err: tc.err}, "id", spec.Cluster{Cloud: &gce.Machines{}}, nil)
+			v := observeCluster(t.Context(), &planning{pending: tc.pending, err: tc.err}, "id", spec.Cluster{Cloud: &model.Machines{}}, nil)
 			if diff := cmp.Diff(tc.want, v.pending); diff != "" {
 				t.Errorf("-want +got:\n%s", diff)
 			}

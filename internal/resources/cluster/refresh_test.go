@@ -22,7 +22,7 @@ import (
 // reboot the disks return as different loop devices, which the state must not show before the next refresh. The test
 // fails if "effective" is read with decode, which requires every value to be known.
 func TestPlannedEffectiveOfASilentNode(t *testing.T) {
-	d := spec.Cluster{FailoverMode: spec.Disabled, Nodes: map[string]spec.Node{"a": {Voter: true, LogStore: options.RaftLogStore{Backend: "wal"}}}}
+	d := spec.Cluster{FailoverMode: options.Disabled, Nodes: map[string]spec.Node{"a": {Voter: true, LogStore: options.RaftLogStore{Backend: "wal"}}}}
 	before := effective.Node{
 		Agent: effective.AgentUnreachable, Engine: agentapi.EngineRunning,
 		Stores: []effective.Store{onDisk("/srv/a/data1/store", "/dev/loop1", 10<<30)},
@@ -76,8 +76,8 @@ func TestPlanWithoutMachines(t *testing.T) {
 		open  bool
 	}{
 		"the same mode":           {mode: d.FailoverMode},
-		"another mode":            {mode: spec.SideDisk, open: true},
-		"another mode, and specs": {mode: spec.SideDisk, specs: true},
+		"another mode":            {mode: options.SideDisk, open: true},
+		"another mode, and specs": {mode: options.SideDisk, specs: true},
 	} {
 		want := d
 		want.FailoverMode = tc.mode

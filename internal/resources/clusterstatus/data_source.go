@@ -198,7 +198,7 @@ func describe(n observe.Node, machine platform.Machine) node {
 	if n.Client() && n.EngineRunning() {
 		d.State = "Client"
 	}
-	if p, ok := n.Partition(observe.DefaultPartition); ok {
+	if p, ok := n.Partition(health.DefaultPartition); ok {
 		d.State, d.Keys = p.State, p.Keys
 		d.Term, d.CommitIndex, d.AppliedIndex = int64(p.Term), int64(p.CommitIndex), int64(p.AppliedIndex)
 	}

@@ -13,9 +13,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/ownership"
 )
 
-// Object identifies a key, an ACL object or a pool.
-type Object = ownership.Object
-
 // Adoptions are the objects that resources have created or adopted during this apply. Their former resources must not delete
 // them. See package ownership.
 type Adoptions struct {
@@ -29,14 +26,14 @@ type Adoptions struct {
 }
 
 // Add records that a resource has taken an object. It reports false if another resource has already done so.
-func (a *Adoptions) Add(o Object) bool {
+func (a *Adoptions) Add(o ownership.Object) bool {
 	a.applying.Store(true)
 	_, taken := a.objects.LoadOrStore(o, true)
 	return !taken
 }
 
 // Has reports whether a resource has taken the object.
-func (a *Adoptions) Has(o Object) bool {
+func (a *Adoptions) Has(o ownership.Object) bool {
 	_, ok := a.objects.Load(o)
 	return ok
 }
@@ -54,7 +51,7 @@ type queue struct {
 // check-and-set, which could otherwise be deleted while they are being adopted. If fn times out, the calls that are waiting
 // fail with ErrNotAttempted, so that their timeouts do not add up.
 func (a *Adoptions) Exclusively(ctx context.Context, clusterID, kind string, fn func() error) error {
-	stored, _ := a.locks.LoadOrStore(Object{ClusterID: clusterID, Kind: kind}, &queue{lock: make(chan struct{}, 1)})
+	stored, _ := a.locks.LoadOrStore(ownership.Object{ClusterID: clusterID, Kind: kind}, &queue{lock: make(chan struct{}, 1)})
 	q, _ := stored.(*queue)
 	before := q.timeouts.Load()
 	select {

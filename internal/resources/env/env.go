@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env/apiclient"
@@ -135,7 +136,7 @@ func (e *Env) OpenCluster(d spec.Cluster) (platform.Platform, error) {
 
 // OpenFor is like Open for callers that create machines on Compute Engine. The platform shares its connections with the
 // one that Open returns.
-func (e *Env) OpenFor(l spec.Location, machines gce.Machines) (platform.Platform, error) {
+func (e *Env) OpenFor(l spec.Location, machines model.Machines) (platform.Platform, error) {
 	p, err := e.Open(l)
 	if err != nil {
 		return nil, err

@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config/steps"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
+	gcemodel "github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 )
 
 type model struct {
@@ -62,11 +63,11 @@ func known(ctx context.Context, values ...attr.Value) bool {
 }
 
 // imageSpec returns the specification of the image, or false if part of it is not known yet.
-func (m *model) imageSpec(ctx context.Context, ds *diag.Diagnostics) (gce.ImageSpec, bool) {
+func (m *model) imageSpec(ctx context.Context, ds *diag.Diagnostics) (gcemodel.ImageSpec, bool) {
 	if !known(ctx, m.Name, m.Source, m.DiskGB, m.Provision, m.Triggers) {
-		return gce.ImageSpec{}, false
+		return gcemodel.ImageSpec{}, false
 	}
-	r := gce.ImageSpec{Name: m.Name.ValueString(), Source: m.Source.ValueString(), SizeGB: m.DiskGB.ValueInt64(), Steps: m.steps(ctx, ds),
+	r := gcemodel.ImageSpec{Name: m.Name.ValueString(), Source: m.Source.ValueString(), SizeGB: m.DiskGB.ValueInt64(), Steps: m.steps(ctx, ds),
 		Triggers: stringMap(ctx, m.Triggers, ds), Family: m.Family.ValueString(), Labels: stringMap(ctx, m.Labels, ds)}
 	return r, !ds.HasError()
 }
@@ -106,7 +107,7 @@ func (m *model) buildMachine(ctx context.Context, ds *diag.Diagnostics) (gce.Bui
 }
 
 // show copies an existing image's attributes into m.
-func (m *model) show(ctx context.Context, i gce.Image, ds *diag.Diagnostics) {
+func (m *model) show(ctx context.Context, i gcemodel.Image, ds *diag.Diagnostics) {
 	m.ImageName, m.Image = types.StringValue(i.Name), types.StringValue("projects/"+m.Project.ValueString()+"/global/images/"+i.Name)
 	m.ID = types.StringValue(m.Project.ValueString() + "/" + i.Name)
 	m.MadeFrom, m.Binary = types.StringValue(i.Source), types.StringValue(i.Binary)

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config/steps"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
+	gcemodel "github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
@@ -209,7 +210,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	var made gce.Image
+	var made gcemodel.Image
 	if _, err = b.Bake(ctx, recipe, with, r.progress(ctx, &m)); err == nil {
 		made, err = b.Change(ctx, recipe, r.progress(ctx, &m)) // an adopted image may have a different family
 	}
@@ -234,7 +235,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 		return
 	}
 	b, err := r.builder(&m)
-	var is *gce.Image
+	var is *gcemodel.Image
 	if err == nil {
 		is, err = b.Find(ctx, m.ImageName.ValueString())
 	}
@@ -266,7 +267,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	b, err := r.builder(&m)
-	var is gce.Image
+	var is gcemodel.Image
 	if err == nil {
 		is, err = b.Change(ctx, recipe, r.progress(ctx, &m))
 	}
@@ -315,7 +316,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	refuse := func(p diag.Diagnostic) { resp.Diagnostics.Append(p) }
 	m := model{Project: types.StringValue(project), Name: types.StringValue(name)}
 	b, err := r.builder(&m)
-	var is *gce.Image
+	var is *gcemodel.Image
 	if err == nil {
 		is, err = b.Find(ctx, name)
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/ownership"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -112,8 +113,8 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	}
 }
 
-func poolObject(c config.Pool) env.Object {
-	return env.Object{ClusterID: c.ClusterID, Kind: "pool", Name: c.Name}
+func poolObject(c config.Pool) ownership.Object {
+	return ownership.Object{ClusterID: c.ClusterID, Kind: "pool", Name: c.Name}
 }
 
 // prepare returns the apply of a configuration, or nil after adding an error to ds.

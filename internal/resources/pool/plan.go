@@ -17,7 +17,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/omitted"
 	claims "github.com/holdfastdb/terraform-provider-holdfast/internal/resources/ownership"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
@@ -45,9 +44,9 @@ func poolIntent(was, is config.Pool) claims.Intent {
 	switch {
 	case was.Name == "":
 	case had == wants:
-		in.Keeps = map[env.Object]bool{had: true}
+		in.Keeps = map[claims.Object]bool{had: true}
 	default:
-		in.Drops = []env.Object{had}
+		in.Drops = []claims.Object{had}
 	}
 	return in
 }

@@ -13,7 +13,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // syslogSockets are where systems have the socket of their syslog daemon.
@@ -25,7 +25,7 @@ const consulFacility = "local0"
 func (c *Config) AddSyslog(program, facility string) error {
 	number, known := facilities[strings.ToLower(cmp.Or(facility, consulFacility))]
 	if !known {
-		return &agentapi.Error{
+		return &problem.Cause{
 			What: "the configuration is refused", Why: fmt.Sprintf("syslog_facility = %q: not a facility", facility),
 			Next: "Use a facility such as LOCAL0 or DAEMON.", Field: "syslog_facility",
 		}

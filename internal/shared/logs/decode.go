@@ -10,7 +10,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -68,7 +68,7 @@ func (c *Config) distinct() error {
 	paths := map[string]string{}
 	for _, f := range c.Files {
 		if other, ok := paths[f.path()]; ok {
-			return &agentapi.Error{What: refused, Why: fmt.Sprintf("sinks.%s and sinks.%s both write %s", other, f.Name, f.path()),
+			return &problem.Cause{What: refused, Why: fmt.Sprintf("sinks.%s and sinks.%s both write %s", other, f.Name, f.path()),
 				Next: "Give them different names.", Field: "sinks." + f.Name}
 		}
 		paths[f.path()] = f.Name

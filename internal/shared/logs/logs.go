@@ -19,8 +19,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
@@ -105,7 +105,7 @@ func Open(c *Config, opts Options) (*Logs, error) {
 		case err := <-s.opened:
 			if err != nil && s.optional == nil {
 				_ = l.Close(l.ctx) // nothing was logged yet
-				return nil, &agentapi.Error{What: "the log cannot be written", Why: fmt.Sprintf("sinks.%s: %v", s.Name, err),
+				return nil, &problem.Cause{What: "the log cannot be written", Why: fmt.Sprintf("sinks.%s: %v", s.Name, err),
 					Next: "Set file-defaults.dir to a directory that this user can write to.", Field: "sinks." + s.Name}
 			}
 		case <-bound:

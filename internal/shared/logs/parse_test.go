@@ -15,7 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // TestParse checks the meaning of each logs.yaml in /etc/holdfast, or the reason for rejecting it.
@@ -32,7 +32,7 @@ func TestParse(t *testing.T) {
 }
 
 func tell(err error) string {
-	e, ok := errors.AsType[*agentapi.Error](err)
+	e, ok := errors.AsType[*problem.Cause](err)
 	if !ok {
 		return fmt.Sprintf("not for a person: %v\n", err)
 	}
@@ -154,7 +154,7 @@ func FuzzParse(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text []byte) {
 		c, err := Parse(text, "/etc/holdfast")
 		if err != nil {
-			if e, ok := errors.AsType[*agentapi.Error](err); !ok || e.Why == "" || e.Next == "" {
+			if e, ok := errors.AsType[*problem.Cause](err); !ok || e.Why == "" || e.Next == "" {
 				t.Fatalf("%+v", err)
 			}
 			return

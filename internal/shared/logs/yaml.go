@@ -15,8 +15,8 @@ import (
 
 	"go.yaml.in/yaml/v3"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nearest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -26,7 +26,7 @@ const maxDocument = 1 << 20
 // Read reads a logs.yaml. Relative directories are resolved against the file's directory.
 func Read(path string) (*Config, error) {
 	refuse := func(err error, next string) error {
-		return &agentapi.Error{What: "the log configuration " + path + " is refused", Why: err.Error(), Next: next, Field: "log_config_file"}
+		return &problem.Cause{What: "the log configuration " + path + " is refused", Why: err.Error(), Next: next, Field: "log_config_file"}
 	}
 	abs, err := filepath.Abs(path)
 	if err != nil {
@@ -37,14 +37,14 @@ func Read(path string) (*Config, error) {
 		return nil, refuse(err, "Check the path and its permissions.")
 	}
 	c, err := Parse(b, filepath.Dir(abs))
-	if e, ok := errors.AsType[*agentapi.Error](err); ok {
+	if e, ok := errors.AsType[*problem.Cause](err); ok {
 		e.What = "the log configuration " + path + " is refused"
 		return nil, e
 	}
 	return c, err
 }
 
-// Parse parses a logs.yaml, resolving relative directories against base. An error is an *agentapi.Error that names the
+// Parse parses a logs.yaml, resolving relative directories against base. An error is an *problem.Cause that names the
 // line, key and value.
 func Parse(text []byte, base string) (*Config, error) {
 	var doc yaml.Node
@@ -53,7 +53,7 @@ func Parse(text []byte, base string) (*Config, error) {
 		if strings.Contains(why, "cannot start any token") && bytes.Contains(text, []byte("\n\t")) {
 			why += ": indent lines with spaces, not tabs"
 		}
-		return nil, &agentapi.Error{What: refused, Why: why, Next: "Correct the file; `holdfast start -help` shows an example."}
+		return nil, &problem.Cause{What: refused, Why: why, Next: "Correct the file; `holdfast start -help` shows an example."}
 	}
 	c := Default()
 	if err := c.decode(tree(&doc, map[*yaml.Node]textfile.Value{}), base); err != nil {
@@ -103,7 +103,7 @@ func wrong(n textfile.Value, at, why, next string) error {
 	if n.Raw != nil {
 		what = fmt.Sprintf("%s = %q", at, n.Raw)
 	}
-	return &agentapi.Error{What: refused, Why: fmt.Sprintf("line %d: %s: %s", n.Line, what, why), Next: next, Field: at}
+	return &problem.Cause{What: refused, Why: fmt.Sprintf("line %d: %s: %s", n.Line, what, why), Next: next, Field: at}
 }
 
 // wrongKey is an error about a key of the mapping at. It does not quote the value.

@@ -114,7 +114,9 @@ func Text(severity string, p Error) string {
 	return b.String()
 }
 
-// ErrAgentUnreachable is agentapi.ErrUnreachable. It is declared here because that package imports this one.
+// ErrAgentUnreachable is wrapped in the error if no agent responded: the socket is missing or has no listener, the
+// connection broke, or the request timed out. The request may or may not have taken effect. Every request of the
+// agent's API is safe to retry.
 var ErrAgentUnreachable = errors.New("the host agent does not respond")
 
 // ErrNoAnswer matches errors that mean only that the target did not respond. The target may respond later, so a plan

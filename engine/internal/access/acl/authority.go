@@ -31,8 +31,6 @@ const (
 	RolePrefix   = "role/"
 	MethodPrefix = "method/"
 	RulePrefix   = "rule/"
-	// BootstrapName is the object that records the ACL bootstrap.
-	BootstrapName = kv.BootstrapName
 )
 
 // HashSecret returns the hash under which a token's secret is stored and looked up. It ignores case, because some
@@ -52,7 +50,7 @@ type Authority struct {
 	mu struct {
 		sync.Mutex
 		known  map[string]*cachedIdentity // by the hash of the secret
-		parsed map[string][]Rule          // by ID and hash of the policy
+		parsed map[string][]aclrules.Rule // by ID and hash of the policy
 		merged map[string]*Set            // by the IDs and hashes of the policies
 	}
 }
@@ -151,7 +149,7 @@ func (a *Authority) mergeLocked(policies []api.ACLPolicy) *Set {
 	key := b.String()
 	set := a.mu.merged[key]
 	if set == nil {
-		all := make([][]Rule, 0, len(policies))
+		all := make([][]aclrules.Rule, 0, len(policies))
 		for i := range policies {
 			all = append(all, a.rulesLocked(&policies[i]))
 		}
@@ -163,7 +161,7 @@ func (a *Authority) mergeLocked(policies []api.ACLPolicy) *Set {
 
 // rulesLocked returns the parsed rules of a policy. A policy that fails to parse, which only a newer version can have
 // written, denies access to every resource.
-func (a *Authority) rulesLocked(p *api.ACLPolicy) []Rule {
+func (a *Authority) rulesLocked(p *api.ACLPolicy) []aclrules.Rule {
 	if known, ok := a.mu.parsed[p.ID+p.Hash]; ok {
 		return known
 	}
@@ -175,10 +173,10 @@ func (a *Authority) rulesLocked(p *api.ACLPolicy) []Rule {
 	return rules
 }
 
-func denyAll() []Rule {
-	var all []Rule
-	for r := range resources {
-		all = append(all, Rule{Resource: r, Prefix: r.Named(), Access: Deny})
+func denyAll() []aclrules.Rule {
+	var all []aclrules.Rule
+	for r := range aclrules.Resources {
+		all = append(all, aclrules.Rule{Resource: r, Prefix: r.Named(), Access: aclrules.Deny})
 	}
 	return all
 }

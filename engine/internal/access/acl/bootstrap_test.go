@@ -19,7 +19,7 @@ func TestBootstrapResetIndex(t *testing.T) {
 		closed  bool
 	}{
 		"ordinary token":     {map[string]string{"token/t": `{}`}, false},
-		"record":             {map[string]string{acl.BootstrapName: `{}`}, true},
+		"record":             {map[string]string{kv.BootstrapName: `{}`}, true},
 		"management token":   {map[string]string{"token/t": `{` + management + `}`}, true},
 		"expired token":      {map[string]string{"token/t": `{"ExpirationTime":"2001-01-01T00:00:00Z",` + management + `}`}, false},
 		"role of a token":    {map[string]string{"token/t": `{"Roles":[{"ID":"r"}]}`, "role/r": `{` + management + `}`}, true},

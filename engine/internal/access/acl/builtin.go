@@ -15,8 +15,8 @@ import (
 )
 
 var builtin = []api.ACLPolicy{
-	uniformPolicy(ManagementID, ManagementName, "Grants all permissions, including those added in later versions", Write),
-	uniformPolicy(ReadOnlyID, ReadOnlyName, "Grants read access to all resources", Read),
+	uniformPolicy(ManagementID, ManagementName, "Grants all permissions, including those added in later versions", aclrules.Write),
+	uniformPolicy(ReadOnlyID, ReadOnlyName, "Grants read access to all resources", aclrules.Read),
 }
 
 // Builtin returns the policies that every cluster has.
@@ -25,9 +25,9 @@ func Builtin() []api.ACLPolicy { return slices.Clone(builtin) }
 // Management is the policy that allows everything.
 func Management() api.ACLPolicy { return builtin[0] }
 
-func uniformPolicy(id, name, description string, access Access) api.ACLPolicy {
+func uniformPolicy(id, name, description string, access aclrules.Access) api.ACLPolicy {
 	var b strings.Builder
-	for r := range resources {
+	for r := range aclrules.Resources {
 		if r.Named() {
 			fmt.Fprintf(&b, "%v_prefix \"\" {\n\tpolicy = %q\n}\n", r, access)
 		} else {
@@ -41,7 +41,7 @@ func uniformPolicy(id, name, description string, access Access) api.ACLPolicy {
 // is closed if the bootstrap record exists. Any valid management token closes it too, because releases up to 0.1.1 wrote the
 // record only during a bootstrap.
 func BootstrapResetIndex(c kv.Catalog) (index uint64, closed bool) {
-	if o, ok := c.Object(kv.ACL, BootstrapName); ok {
+	if o, ok := c.Object(kv.ACL, kv.BootstrapName); ok {
 		return o.ModifyIndex, true
 	}
 	for _, o := range c.Objects(kv.ACL, TokenPrefix) {

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 func writeObjects(t *testing.T, m *kv.StateMachine, ops ...kv.TxnOp) {
@@ -58,7 +59,7 @@ func TestCacheChangesNoDecision(t *testing.T) {
 					if err != nil {
 						return err.Error()
 					}
-					return fmt.Sprint(id.Accessor, id.May(Key, "0", Read), id.May(Key, "1", Read))
+					return fmt.Sprint(id.Accessor, id.May(aclrules.Key, "0", aclrules.Read), id.May(aclrules.Key, "1", aclrules.Read))
 				}
 				got := decide(&cached)
 				want := decide(new(Authority))

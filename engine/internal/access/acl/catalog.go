@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // ReadableCatalog is a kv.Catalog that is filtered by an identity's read permissions.
@@ -41,8 +42,12 @@ func (v ReadableCatalog) hide() {
 // Index implements kv.Catalog.
 func (v ReadableCatalog) Index(q kv.Query) uint64 { return v.All.Index(q) }
 
-func (v ReadableCatalog) seesNode(name string) bool    { return v.ID.May(Node, name, Read) }
-func (v ReadableCatalog) seesService(name string) bool { return v.ID.May(Service, name, Read) }
+func (v ReadableCatalog) seesNode(name string) bool {
+	return v.ID.May(aclrules.Node, name, aclrules.Read)
+}
+func (v ReadableCatalog) seesService(name string) bool {
+	return v.ID.May(aclrules.Service, name, aclrules.Read)
+}
 
 func (v ReadableCatalog) seesCheck(c *api.HealthCheck) bool {
 	return v.seesNode(c.Node) && (c.ServiceID == "" || v.seesService(c.ServiceName))
@@ -105,7 +110,7 @@ func NodeName(c kv.Catalog, name string) string {
 
 // seesRegistered is seesNode for a name in any spelling.
 func (v ReadableCatalog) seesRegistered(node string) bool {
-	if !v.ID.MayAll(Node, "", Read) {
+	if !v.ID.MayAll(aclrules.Node, "", aclrules.Read) {
 		node = NodeName(v.All, node)
 	}
 	return v.seesNode(node)
@@ -119,7 +124,7 @@ func (v ReadableCatalog) ServicesOf(node string) []api.NodeService {
 
 // Services calls fn for every visible service of a visible node.
 func (v ReadableCatalog) Services(fn func(node string, s *api.NodeService)) {
-	byNode := !v.ID.MayAll(Node, "", Read)
+	byNode := !v.ID.MayAll(aclrules.Node, "", aclrules.Read)
 	last, seen := "", !byNode
 	v.All.Services(func(node string, s *api.NodeService) {
 		if byNode && node != last {
@@ -157,18 +162,18 @@ func QueryName(o *kv.Object) (name string, ruled bool) {
 // SeesAllQueries reports whether the identity sees every prepared query, whatever its query rules are. Only then may
 // it list and explain those without a name.
 func (v ReadableCatalog) SeesAllQueries() bool {
-	return v.ID.May(ACL, "", Write)
+	return v.ID.May(aclrules.ACL, "", aclrules.Write)
 }
 
 func (v ReadableCatalog) seesObject(of kv.ObjectTable, o *kv.Object) bool {
 	if of == kv.ACL {
-		return v.ID.May(ACL, "", Read)
+		return v.ID.May(aclrules.ACL, "", aclrules.Read)
 	}
 	if v.SeesAllQueries() {
 		return true
 	}
 	name, ruled := QueryName(o)
-	return !ruled || v.ID.May(Query, name, Read)
+	return !ruled || v.ID.May(aclrules.Query, name, aclrules.Read)
 }
 
 // Object looks up a visible object by name.

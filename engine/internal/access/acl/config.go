@@ -6,7 +6,8 @@ package acl
 import (
 	"crypto/subtle"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // Config is the acl block of a node's configuration. It is a lower bound: the cluster's settings may be stricter. The
@@ -17,7 +18,7 @@ type Config struct {
 	Deny bool
 	// DenyWhenDown makes a client node refuse cached tokens while no server responds.
 	DenyWhenDown bool
-	// EnableKeyListPolicy requires kv.SettingKeyListPolicy. It has no effect on a client node.
+	// EnableKeyListPolicy requires settings.KeyListPolicy. It has no effect on a client node.
 	EnableKeyListPolicy bool
 
 	// InitialManagementToken is the secret of a management token that a server creates once.
@@ -43,12 +44,12 @@ type Config struct {
 func (c *Config) Settings() map[string]string {
 	required := map[string]string{}
 	if c.Enabled {
-		required[kv.SettingACL] = "true"
+		required[settings.ACL] = "true"
 		if c.Deny {
-			required[kv.SettingACLDefault] = "deny"
+			required[settings.ACLDefault] = "deny"
 		}
 		if c.EnableKeyListPolicy {
-			required[kv.SettingKeyListPolicy] = "true"
+			required[settings.KeyListPolicy] = "true"
 		}
 	}
 	return required
@@ -62,7 +63,7 @@ func (c *Config) Recovery(node, secret string) *Identity {
 	if !sameSecret(c.Token(TokenRecovery), secret) {
 		return nil
 	}
-	rules := []Rule{{Resource: Agent, Name: Agent.Fold(node), Access: Write}, {Resource: Node, Prefix: true, Access: Read}}
+	rules := []aclrules.Rule{{Resource: aclrules.Agent, Name: aclrules.Agent.Fold(node), Access: aclrules.Write}, {Resource: aclrules.Node, Prefix: true, Access: aclrules.Read}}
 	return NewIdentity(RecoveryName, Merge(rules), false).IgnoringCase()
 }
 

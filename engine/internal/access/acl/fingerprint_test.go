@@ -7,6 +7,8 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // TestEqualFingerprintsReadTheSame fails if a fingerprint omits a rule's kind, spelling or access, or a setting.
@@ -16,9 +18,9 @@ func TestEqualFingerprintsReadTheSame(t *testing.T) {
 	decisions := map[string]string{"": fmt.Sprint([]bool{true, true, true, true, true, true, true, true, true})}
 	const identities = 20_000
 	for range identities {
-		rules := []Rule{{Resource: Key, Name: fmt.Sprint(random.Int()), Access: Read}} // an unrelated rule, which must not prevent sharing
+		rules := []aclrules.Rule{{Resource: aclrules.Key, Name: fmt.Sprint(random.Int()), Access: aclrules.Read}} // an unrelated rule, which must not prevent sharing
 		for range random.IntN(3) {
-			rules = append(rules, Rule{Resource: Node, Name: names[random.IntN(5)], Prefix: random.IntN(2) == 0, Access: []Access{Deny, Read}[random.IntN(2)]})
+			rules = append(rules, aclrules.Rule{Resource: aclrules.Node, Name: names[random.IntN(5)], Prefix: random.IntN(2) == 0, Access: []aclrules.Access{aclrules.Deny, aclrules.Read}[random.IntN(2)]})
 		}
 		mode := Mode{Allows: random.IntN(2) == 0}
 		id := NewIdentity("", Merge(rules).in(mode), mode.Allows)
@@ -27,12 +29,12 @@ func TestEqualFingerprintsReadTheSame(t *testing.T) {
 		}
 		var reads []bool
 		for _, name := range names {
-			reads = append(reads, id.May(Node, name, Read))
+			reads = append(reads, id.May(aclrules.Node, name, aclrules.Read))
 		}
-		if other, ok := decisions[id.Fingerprint(Node)]; ok && other != fmt.Sprint(reads) {
+		if other, ok := decisions[id.Fingerprint(aclrules.Node)]; ok && other != fmt.Sprint(reads) {
 			t.Fatalf("%+v in mode %+v reads %v, and another identity with its fingerprint %s", rules, mode, reads, other)
 		}
-		decisions[id.Fingerprint(Node)] = fmt.Sprint(reads)
+		decisions[id.Fingerprint(aclrules.Node)] = fmt.Sprint(reads)
 	}
 	if len(decisions) > identities/10 {
 		t.Errorf("%d identities have %d fingerprints", identities, len(decisions))

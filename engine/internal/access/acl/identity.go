@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // IDs and names that every cluster has.
@@ -46,37 +47,37 @@ func NewIdentity(accessor string, rules *Set, allows bool) *Identity {
 
 // defaultAccess returns the access that applies if no rule matches. The default policy never grants ACL or Enroll, because
 // those allow granting further permissions.
-func (i *Identity) defaultAccess(r Resource) Access {
-	if i.allows && r != ACL && r != Enroll {
-		return Write
+func (i *Identity) defaultAccess(r aclrules.Resource) aclrules.Access {
+	if i.allows && r != aclrules.ACL && r != aclrules.Enroll {
+		return aclrules.Write
 	}
-	return Deny
+	return aclrules.Deny
 }
 
 // May reports whether the identity has access a to the named resource.
-func (i *Identity) May(r Resource, name string, a Access) bool {
+func (i *Identity) May(r aclrules.Resource, name string, a aclrules.Access) bool {
 	if i == nil || i.manages {
 		return true
 	}
 	is := i.rules.access(r, name)
-	if is == Unspecified {
+	if is == aclrules.Unspecified {
 		is = i.defaultAccess(r)
 	}
 	return is >= a
 }
 
 // MayAll reports whether the identity has access a to every resource whose name starts with prefix.
-func (i *Identity) MayAll(r Resource, prefix string, a Access) bool {
+func (i *Identity) MayAll(r aclrules.Resource, prefix string, a aclrules.Access) bool {
 	return i == nil || i.manages || i.rules.below(r, prefix, a, i.defaultAccess(r))
 }
 
 // MaySome reports whether the default policy or any rule grants access a to a resource of kind r. Other rules may override that grant.
-func (i *Identity) MaySome(r Resource, a Access) bool {
+func (i *Identity) MaySome(r aclrules.Resource, a aclrules.Access) bool {
 	if i == nil || i.manages || i.defaultAccess(r) >= a {
 		return true
 	}
 	some := false
-	grants := func(_ []byte, is Access) bool {
+	grants := func(_ []byte, is aclrules.Access) bool {
 		some = some || is >= a
 		return some
 	}
@@ -87,7 +88,7 @@ func (i *Identity) MaySome(r Resource, a Access) bool {
 }
 
 // Check is like May, but returns an error that names the missing permission.
-func (i *Identity) Check(r Resource, name string, a Access) error {
+func (i *Identity) Check(r aclrules.Resource, name string, a aclrules.Access) error {
 	if i.May(r, name, a) {
 		return nil
 	}
@@ -103,7 +104,7 @@ var ErrUnknown = errors.New("ACL not found") //nolint:staticcheck // likewise
 var errNotBootstrapped = fmt.Errorf("ACL system must be bootstrapped before making any requests that require authorization: %w", ErrUnknown)
 
 // Denied returns an ErrDenied that names the missing permission.
-func (i *Identity) Denied(r Resource, name string, a Access) error {
+func (i *Identity) Denied(r aclrules.Resource, name string, a aclrules.Access) error {
 	on := ""
 	if r.Named() {
 		on = fmt.Sprintf(" on %q", name)
@@ -118,22 +119,22 @@ func (i *Identity) Denied(r Resource, name string, a Access) error {
 const serversService = "consul"
 
 // OwnNode returns the identity of a client node that acts for itself. The node has proved its name, and is confined to its
-// own entries. With kv.SettingEnforceAgentTokens, package resolver also requires a token for its services.
+// own entries. With settings.EnforceAgentTokens, package resolver also requires a token for its services.
 func OwnNode(name string) *Identity {
-	id := NewIdentity("node "+name, Merge([]Rule{
-		{Resource: Node, Name: Node.Fold(name), Access: Write}, {Resource: Session, Name: Session.Fold(name), Access: Write}, {Resource: Service, Prefix: true, Access: Write},
-		{Resource: Service, Name: serversService, Access: Read}, {Resource: Node, Prefix: true, Access: Read}, {Resource: Query, Prefix: true, Access: Read},
+	id := NewIdentity("node "+name, Merge([]aclrules.Rule{
+		{Resource: aclrules.Node, Name: aclrules.Node.Fold(name), Access: aclrules.Write}, {Resource: aclrules.Session, Name: aclrules.Session.Fold(name), Access: aclrules.Write}, {Resource: aclrules.Service, Prefix: true, Access: aclrules.Write},
+		{Resource: aclrules.Service, Name: serversService, Access: aclrules.Read}, {Resource: aclrules.Node, Prefix: true, Access: aclrules.Read}, {Resource: aclrules.Query, Prefix: true, Access: aclrules.Read},
 	}), false).IgnoringCase()
 	id.confined = true
 	return id
 }
 
 // CheckEntriesOf returns an error if the identity is confined to the catalog entries of another node.
-func (i *Identity) CheckEntriesOf(node string, a Access) error {
+func (i *Identity) CheckEntriesOf(node string, a aclrules.Access) error {
 	if i == nil || !i.confined {
 		return nil
 	}
-	return i.Check(Node, node, a)
+	return i.Check(aclrules.Node, node, a)
 }
 
 // OwnerName is the accessor of the owner of a node's machine. Authority does not resolve the owner's token.
@@ -143,7 +144,7 @@ const OwnerName = "owner of the machine"
 const InitialManagementName = "initial management"
 
 // CheckAll is MayAll with an error. For a resource without names it is Check.
-func (i *Identity) CheckAll(r Resource, prefix string, a Access) error {
+func (i *Identity) CheckAll(r aclrules.Resource, prefix string, a aclrules.Access) error {
 	switch {
 	case !r.Named():
 		return i.Check(r, "", a)

@@ -3,7 +3,10 @@
 
 package acl
 
-import "github.com/holdfastdb/terraform-provider-holdfast/engine/kv/keylist"
+import (
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/keylist"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+)
 
 // A KeyFilter selects the keys under a prefix that an identity may read. The zero value hides nothing.
 type KeyFilter struct {
@@ -15,7 +18,7 @@ type KeyFilter struct {
 // The filter is valid even if the list is denied.
 func FilterKeys(id *Identity, prefix string) (KeyFilter, error) {
 	f := KeyFilter{prefix: prefix}
-	if !id.MayAll(Key, prefix, Read) {
+	if !id.MayAll(aclrules.Key, prefix, aclrules.Read) {
 		f.id = id
 	}
 	return f, id.CheckList(prefix)
@@ -25,10 +28,12 @@ func FilterKeys(id *Identity, prefix string) (KeyFilter, error) {
 func (f KeyFilter) Restricts() bool { return f.id != nil }
 
 // Allows reports whether a key with the filter's prefix is readable.
-func (f KeyFilter) Allows(key string) bool { return f.id.May(Key, key, Read) }
+func (f KeyFilter) Allows(key string) bool { return f.id.May(aclrules.Key, key, aclrules.Read) }
 
 // AllowsAll reports whether every possible key in a folder below the filter's prefix is readable.
-func (f KeyFilter) AllowsAll(folder string) bool { return f.id.MayAll(Key, folder, Read) }
+func (f KeyFilter) AllowsAll(folder string) bool {
+	return f.id.MayAll(aclrules.Key, folder, aclrules.Read)
+}
 
 // AllowsSome reports whether at least one possible key in such a folder is readable.
 func (f KeyFilter) AllowsSome(folder string) bool { return f.id.MayReadSomeKey(folder) }
@@ -39,7 +44,7 @@ func (f KeyFilter) Fingerprint() string {
 	if !f.Restricts() {
 		return ""
 	}
-	return f.id.Fingerprint(Key)
+	return f.id.Fingerprint(aclrules.Key)
 }
 
 // Listing starts a list of the readable keys.

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // MayReadSomeKey reports whether the identity may read at least one key that starts with prefix, whether or not it exists.
@@ -14,13 +15,13 @@ func (i *Identity) MayReadSomeKey(prefix string) bool {
 	if i == nil || i.manages {
 		return true
 	}
-	rules, key := i.rules.folded[Key], []byte(prefix) // keys are case-sensitive, so folding does not change their rules
+	rules, key := i.rules.folded[aclrules.Key], []byte(prefix) // keys are case-sensitive, so folding does not change their rules
 	_, base, ok := rules.prefix.Root().LongestPrefix(key)
 	if !ok {
-		base = i.defaultAccess(Key)
+		base = i.defaultAccess(aclrules.Key)
 	}
-	some := base >= Read
-	grants := func(_ []byte, is Access) bool { some = is >= Read; return some }
+	some := base >= aclrules.Read
+	grants := func(_ []byte, is aclrules.Access) bool { some = is >= aclrules.Read; return some }
 	if !some {
 		rules.prefix.Root().WalkPrefix(key, grants)
 	}
@@ -40,8 +41,8 @@ func (i *Identity) HiddenKeys(prefix string, maxBytes int) []kv.KeyRange {
 		return []kv.KeyRange{{}}
 	}
 	edges := []string{prefix} // the same rule applies to all keys between two edges
-	rules := i.rules.folded[Key]
-	rules.prefix.Root().WalkPrefix([]byte(prefix), func(name []byte, _ Access) bool {
+	rules := i.rules.folded[aclrules.Key]
+	rules.prefix.Root().WalkPrefix([]byte(prefix), func(name []byte, _ aclrules.Access) bool {
 		edges = append(edges, string(name))
 		if end, ok := PastPrefix(string(name)); ok {
 			edges = append(edges, end)
@@ -49,7 +50,7 @@ func (i *Identity) HiddenKeys(prefix string, maxBytes int) []kv.KeyRange {
 		maxBytes -= len(name) + 1
 		return maxBytes < 0
 	})
-	rules.exact.Root().WalkPrefix([]byte(prefix), func(name []byte, _ Access) bool {
+	rules.exact.Root().WalkPrefix([]byte(prefix), func(name []byte, _ aclrules.Access) bool {
 		edges = append(edges, string(name), string(name)+"\x00")
 		maxBytes -= len(name) + 1
 		return maxBytes < 0
@@ -61,7 +62,7 @@ func (i *Identity) HiddenKeys(prefix string, maxBytes int) []kv.KeyRange {
 	var hidden []kv.KeyRange
 	inside := false
 	for _, edge := range slices.Compact(edges) {
-		switch readable := i.May(Key, edge, Read); {
+		switch readable := i.May(aclrules.Key, edge, aclrules.Read); {
 		case inside && readable:
 			hidden[len(hidden)-1].To, inside = edge, false
 		case !inside && !readable:

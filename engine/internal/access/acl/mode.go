@@ -7,18 +7,20 @@ import (
 	"errors"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // Mode holds the cluster settings on which decisions depend.
 type Mode struct {
 	// Allows is the default policy "allow".
 	Allows bool
-	// KeyList is kv.SettingKeyListPolicy: listing keys needs the access List on the prefix.
+	// KeyList is settings.KeyListPolicy: listing keys needs the access List on the prefix.
 	KeyList bool
 }
 
 func modeOf(s kv.Settings, allows bool) Mode {
-	return Mode{Allows: allows, KeyList: s.Enabled(kv.SettingKeyListPolicy)}
+	return Mode{Allows: allows, KeyList: s.Enabled(settings.KeyListPolicy)}
 }
 
 // Mode returns the settings with which the identity was resolved. It is zero for an identity that does not depend on them.
@@ -35,7 +37,7 @@ func (i *Identity) CheckList(prefix string) error {
 	if !i.Mode().KeyList {
 		return nil
 	}
-	return i.Check(Key, prefix, List)
+	return i.Check(aclrules.Key, prefix, aclrules.List)
 }
 
 // IgnoringCase returns the identity with rules that match in any letter case, for a name whose spelling is not known.
@@ -55,7 +57,7 @@ type Enforcement string
 
 // The values of Enforcement.
 const (
-	// NotEnforced means that ACLs are disabled, or that kv.SettingEnforceAgentTokens is false.
+	// NotEnforced means that ACLs are disabled, or that settings.EnforceAgentTokens is false.
 	NotEnforced Enforcement = ""
 	// Enforced means that they need a token. Any other value counts as NotEnforced.
 	Enforced Enforcement = "enforced"
@@ -63,7 +65,7 @@ const (
 
 // EnforcementOf returns the Enforcement of a cluster whose ACLs are enabled.
 func EnforcementOf(s kv.Settings) Enforcement {
-	if s.Enabled(kv.SettingEnforceAgentTokens) {
+	if s.Enabled(settings.EnforceAgentTokens) {
 		return Enforced
 	}
 	return NotEnforced

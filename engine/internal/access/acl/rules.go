@@ -11,42 +11,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
-// Rule types. They are defined in package aclrules so that the provider can validate a policy without importing the
-// engine.
-type (
-	Access   = aclrules.Access
-	Resource = aclrules.Resource
-	Rule     = aclrules.Rule
-)
-
-// Access levels.
-const (
-	Unspecified = aclrules.Unspecified
-	Deny        = aclrules.Deny
-	Read        = aclrules.Read
-	List        = aclrules.List
-	Write       = aclrules.Write
-)
-
-// Resources that rules apply to.
-const (
-	Key      = aclrules.Key
-	Node     = aclrules.Node
-	Service  = aclrules.Service
-	Session  = aclrules.Session
-	Event    = aclrules.Event
-	Query    = aclrules.Query
-	Agent    = aclrules.Agent
-	Enroll   = aclrules.Enroll
-	ACL      = aclrules.ACL
-	Operator = aclrules.Operator
-	Keyring  = aclrules.Keyring
-
-	resources = aclrules.Resources
-)
-
 // Parse reads the rules of a policy.
-func Parse(text string) ([]Rule, error) { return aclrules.Parse(text) }
+func Parse(text string) ([]aclrules.Rule, error) { return aclrules.Parse(text) }
 
 // LogWarnings logs the first of a policy's rules that is unlikely to do what its author meant.
 func LogWarnings(log hclog.Logger, p *api.ACLPolicy) {

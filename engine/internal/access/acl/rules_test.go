@@ -6,6 +6,8 @@ package acl
 import (
 	"fmt"
 	"testing"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 func FuzzParse(f *testing.F) {
@@ -18,8 +20,8 @@ func FuzzParse(f *testing.F) {
 			return
 		}
 		id := NewIdentity("a", Merge(rules), false)
-		for r := range ACL {
-			if id.MayAll(r, name, Read) && !id.May(r, name, Read) && id.rules.folded[r].exact.Len() == 0 {
+		for r := range aclrules.ACL {
+			if id.MayAll(r, name, aclrules.Read) && !id.May(r, name, aclrules.Read) && id.rules.folded[r].exact.Len() == 0 {
 				t.Errorf("%q: MayAll allows reading %v %q, but May does not", text, r, name)
 			}
 		}
@@ -28,7 +30,7 @@ func FuzzParse(f *testing.F) {
 
 // Each row is checked with both default policies, deny and allow.
 func TestMay(t *testing.T) {
-	parse := func(text string) []Rule {
+	parse := func(text string) []aclrules.Rule {
 		rules, err := Parse(text)
 		if err != nil {
 			t.Fatal(err)
@@ -41,18 +43,18 @@ func TestMay(t *testing.T) {
 		parse(`key "app/both" { policy = "deny" } node_prefix "db" { policy = "write" } service "web" { policy = "write" }`))
 	strict, lax := NewIdentity("a", set, false), NewIdentity("a", set, true)
 	for _, row := range []struct {
-		r           Resource
+		r           aclrules.Resource
 		name        string
-		strict, lax Access
+		strict, lax aclrules.Access
 	}{
-		{Key, "a", Read, Read}, {Key, "app/a", Write, Write}, {Key, "app/secret", Deny, Deny}, {Key, "app/secrets", Write, Write},
-		{Key, "app/x/1", List, List}, {Key, "app/both", Deny, Deny}, {Key, "App/a", Read, Read},
-		{Node, "db1", Write, Write}, {Node, "web", Deny, Write}, {Service, "web", Write, Write}, {Service, "db", Deny, Write},
-		{Operator, "", Read, Read}, {Keyring, "", Deny, Write}, {ACL, "", Deny, Deny}, {Event, "x", Deny, Write},
+		{aclrules.Key, "a", aclrules.Read, aclrules.Read}, {aclrules.Key, "app/a", aclrules.Write, aclrules.Write}, {aclrules.Key, "app/secret", aclrules.Deny, aclrules.Deny}, {aclrules.Key, "app/secrets", aclrules.Write, aclrules.Write},
+		{aclrules.Key, "app/x/1", aclrules.List, aclrules.List}, {aclrules.Key, "app/both", aclrules.Deny, aclrules.Deny}, {aclrules.Key, "App/a", aclrules.Read, aclrules.Read},
+		{aclrules.Node, "db1", aclrules.Write, aclrules.Write}, {aclrules.Node, "web", aclrules.Deny, aclrules.Write}, {aclrules.Service, "web", aclrules.Write, aclrules.Write}, {aclrules.Service, "db", aclrules.Deny, aclrules.Write},
+		{aclrules.Operator, "", aclrules.Read, aclrules.Read}, {aclrules.Keyring, "", aclrules.Deny, aclrules.Write}, {aclrules.ACL, "", aclrules.Deny, aclrules.Deny}, {aclrules.Event, "x", aclrules.Deny, aclrules.Write},
 	} {
-		for i, want := range []Access{row.strict, row.lax} {
+		for i, want := range []aclrules.Access{row.strict, row.lax} {
 			id := []*Identity{strict, lax}[i]
-			for a := Read; a <= Write; a++ {
+			for a := aclrules.Read; a <= aclrules.Write; a++ {
 				if id.May(row.r, row.name, a) != (a <= want) {
 					t.Errorf("%v %q: may %v is %t", row.r, row.name, a, a > want)
 				}
@@ -62,27 +64,27 @@ func TestMay(t *testing.T) {
 			}
 		}
 	}
-	for prefix, want := range map[string]Access{"": Deny, "a": Deny, "b": Read, "app/": Deny, "app/x/": List, "app/x/y": List, "app/s": Deny, "app/t": Write} {
-		for a := Read; a <= Write; a++ {
-			if strict.MayAll(Key, prefix, a) != (a <= want) {
+	for prefix, want := range map[string]aclrules.Access{"": aclrules.Deny, "a": aclrules.Deny, "b": aclrules.Read, "app/": aclrules.Deny, "app/x/": aclrules.List, "app/x/y": aclrules.List, "app/s": aclrules.Deny, "app/t": aclrules.Write} {
+		for a := aclrules.Read; a <= aclrules.Write; a++ {
+			if strict.MayAll(aclrules.Key, prefix, a) != (a <= want) {
 				t.Errorf("all below %q: may %v is %t", prefix, a, a > want)
 			}
 		}
 	}
-	if nobody := (*Identity)(nil); !nobody.May(ACL, "", Write) || !nobody.MayAll(Key, "", Write) || !Manager("m").MayAll(Key, "", Write) {
+	if nobody := (*Identity)(nil); !nobody.May(aclrules.ACL, "", aclrules.Write) || !nobody.MayAll(aclrules.Key, "", aclrules.Write) || !Manager("m").MayAll(aclrules.Key, "", aclrules.Write) {
 		t.Error("the nil identity or a manager was denied")
 	}
 }
 
 // BenchmarkMay measures one permission check against 1,000 rules.
 func BenchmarkMay(b *testing.B) {
-	var rules []Rule
+	var rules []aclrules.Rule
 	for i := range 1000 {
-		rules = append(rules, Rule{Resource: Key, Name: fmt.Sprintf("team%d/app/", i), Prefix: true, Access: Write})
+		rules = append(rules, aclrules.Rule{Resource: aclrules.Key, Name: fmt.Sprintf("team%d/app/", i), Prefix: true, Access: aclrules.Write})
 	}
 	id := NewIdentity("a", Merge(rules), false)
 	for b.Loop() {
-		if !id.May(Key, "team777/app/config/x", Read) {
+		if !id.May(aclrules.Key, "team777/app/config/x", aclrules.Read) {
 			b.Fatal("access denied")
 		}
 	}

@@ -8,10 +8,11 @@ import (
 	"encoding/json"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // A token, and a prepared query with a token, always store the hash of the secret. Whether they also store the secret
-// itself depends on kv.SettingSecretStorage:
+// itself depends on settings.SecretStorage:
 //
 //	value     new secrets   stored secrets
 //	readable  stored        returned to callers that may write ACLs
@@ -27,7 +28,7 @@ const secretMember = "ReadableSecret"
 
 // SecretsReadable reports whether the cluster stores and returns secrets.
 func SecretsReadable(c kv.Catalog) bool {
-	return c.Settings().Set[kv.SettingSecretStorage] == kv.SecretsReadable
+	return c.Settings().Set[settings.SecretStorage] == settings.SecretsReadable
 }
 
 // NewSecret returns what the cluster stores of a secret besides its hash: the secret itself, or "".

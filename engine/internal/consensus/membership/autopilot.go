@@ -21,8 +21,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/replica"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // errReplaced stops a server that is no longer a member of the cluster.
@@ -276,10 +276,10 @@ func (a *autopilot) settings() map[string]string {
 // default of 200ms is the usual pause between two heartbeats, so a healthy server would never be promoted.
 func caughtUpLimits(rules quorum.Rules, set map[string]string) (silent time.Duration, behind uint64) {
 	silent, behind = rules.Answering, rules.Near
-	if d, err := time.ParseDuration(set[kv.SettingLastContactThreshold]); err == nil {
+	if d, err := time.ParseDuration(set[settings.LastContactThreshold]); err == nil {
 		silent = max(silent, d)
 	}
-	if n, err := strconv.ParseUint(set[kv.SettingMaxTrailingLogs], 10, 64); err == nil {
+	if n, err := strconv.ParseUint(set[settings.MaxTrailingLogs], 10, 64); err == nil {
 		behind = n
 	}
 	return silent, behind
@@ -288,10 +288,10 @@ func caughtUpLimits(rules quorum.Rules, set map[string]string) (silent time.Dura
 // currentRules applies the cluster's autopilot settings, which override this server's configuration.
 func (a *autopilot) currentRules() quorum.Rules {
 	rules, set := a.rules, a.settings()
-	if cleanup := set[kv.SettingCleanupDeadServers]; cleanup == "false" || cleanup == "" && a.m.opts.Timing.KeepDeadServers {
+	if cleanup := set[settings.CleanupDeadServers]; cleanup == "false" || cleanup == "" && a.m.opts.Timing.KeepDeadServers {
 		rules.DemoteAfter = 0
 	}
-	if d, err := time.ParseDuration(set[kv.SettingStabilizationTime]); err == nil {
+	if d, err := time.ParseDuration(set[settings.StabilizationTime]); err == nil {
 		rules.Settle = max(d, time.Nanosecond) // even with 0s, a server must have caught up
 	}
 	if a.m.opts.Discovers {

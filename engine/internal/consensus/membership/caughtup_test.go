@@ -8,7 +8,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 func TestCaughtUpLimits(t *testing.T) {
@@ -22,7 +22,7 @@ func TestCaughtUpLimits(t *testing.T) {
 		{"200ms", "250", 2 * time.Second, 250},
 		{"5s", "1000", 5 * time.Second, 1000},
 	} {
-		silent, behind := caughtUpLimits(rules, map[string]string{kv.SettingLastContactThreshold: tc.threshold, kv.SettingMaxTrailingLogs: tc.logs})
+		silent, behind := caughtUpLimits(rules, map[string]string{settings.LastContactThreshold: tc.threshold, settings.MaxTrailingLogs: tc.logs})
 		if silent != tc.silent || behind != tc.behind {
 			t.Errorf("%+v: got %v and %d", tc, silent, behind)
 		}

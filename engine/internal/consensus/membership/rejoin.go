@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // A server whose log is corrupt asks the leader for permission to set it aside (quorum.MayRejoin). The leader responds
@@ -31,7 +32,7 @@ var (
 	// ErrNoMajority is ErrRejoinLater when no leader has responded.
 	ErrNoMajority = fmt.Errorf("%w: the other servers have no leader", ErrRejoinLater)
 	// ErrRepairDisabled means that the cluster's settings forbid it.
-	ErrRepairDisabled = errors.New("the setting " + kv.SettingAutoRepair + " is false")
+	ErrRepairDisabled = errors.New("the setting " + settings.AutoRepair + " is false")
 	// ErrNoOtherServer means that no other server could have the data.
 	ErrNoOtherServer = errors.New("no other server has the data")
 )
@@ -167,7 +168,7 @@ func (a *autopilot) decideRejoin(leads *replica.LeaderInfo, h *hello, w *helloRe
 	member := slices.ContainsFunc(m.r.Raft().Servers(), func(s raft.Server) bool { return string(s.ID) == h.ID })
 	if !member && a.replacementOf(*h) != "" {
 		w.Replaced = noReplacement
-	} else if m.opts.Settings != nil && m.opts.Settings().Set[kv.SettingAutoRepair] == "false" {
+	} else if m.opts.Settings != nil && m.opts.Settings().Set[settings.AutoRepair] == "false" {
 		w.Decision.Disabled = true
 	} else if !member { // no quorum depends on its log
 		w.Decision.Granted = true

@@ -12,7 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // rejoinReports are the other servers that wait for a leader because their log is corrupt or missing. Such a server may serve
@@ -68,9 +68,9 @@ func (m *Manager) CorruptServers() (found []api.Problem) {
 				Next: "Keep its store, and start all servers. It rejoins automatically once the others have a leader",
 			})
 		case corrupt != nil:
-			next := "It repairs itself from their copies, if " + kv.SettingAutoRepair + " is true. Its log says what it is waiting for"
+			next := "It repairs itself from their copies, if " + settings.AutoRepair + " is true. Its log says what it is waiting for"
 			if recovery != "" {
-				next = "If this lasts although " + kv.SettingAutoRepair + " is true, their copies cannot repair it. " + recovery
+				next = "If this lasts although " + settings.AutoRepair + " is true, their copies cannot repair it. " + recovery
 			}
 			found = append(found, api.Problem{
 				What: fmt.Sprintf("node %s has a corrupt file in partition %s", node, m.r.Name()), Why: corrupt.Cause,

@@ -20,8 +20,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/stores"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // Offline is a server that could not start because a file of one partition is corrupt.
@@ -90,7 +90,7 @@ func (o Offline) SetAside(ctx context.Context, cause *vfs.CorruptError) error {
 	return nil
 }
 
-func autoRepair(settings map[string]string) bool { return settings[kv.SettingAutoRepair] != "false" }
+func autoRepair(values map[string]string) bool { return values[settings.AutoRepair] != "false" }
 
 // nextStep tells an operator what to do about a rejoin that was refused. Only a leader proves that the other servers have
 // all the data, so no advice gives up a store without one.

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
@@ -29,10 +30,10 @@ const (
 var errInterrupted = errors.New("the scrub was interrupted by a read that found a corrupt file")
 
 // scrubInterval returns the value of the setting, which is 0 if scrubbing is disabled.
-func scrubInterval(settings map[string]string) time.Duration {
-	interval, err := kv.ParseSetting(kv.SettingScrubInterval, settings[kv.SettingScrubInterval])
+func scrubInterval(values map[string]string) time.Duration {
+	interval, err := kv.ParseSetting(settings.ScrubInterval, values[settings.ScrubInterval])
 	if err != nil { // it is not set
-		interval, _ = kv.ParseSetting(kv.SettingScrubInterval, kv.DefaultSettings(false)[kv.SettingScrubInterval])
+		interval, _ = kv.ParseSetting(settings.ScrubInterval, kv.DefaultSettings(false)[settings.ScrubInterval])
 	}
 	return interval
 }

@@ -8,7 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 func TestSchedule(t *testing.T) {
@@ -30,7 +30,7 @@ func TestSchedule(t *testing.T) {
 		if tc.finished > 0 {
 			s.finished = start.Add(tc.finished)
 		}
-		if got := s.due(start.Add(tc.now), scrubInterval(map[string]string{kv.SettingScrubInterval: tc.setting})); got != tc.want {
+		if got := s.due(start.Add(tc.now), scrubInterval(map[string]string{settings.ScrubInterval: tc.setting})); got != tc.want {
 			t.Errorf("%s: due is %v", name, got)
 		}
 	}

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // A Change is a write to a key, an ACL object or a setting that the archive omits. A conditional one may have failed.
@@ -45,7 +46,7 @@ func changesOf(entry uint64, data []byte) ([]Change, error) {
 			add("restore-snapshot", "", true)
 		case kv.OpSettings:
 			for _, name := range slices.Sorted(maps.Keys(c.Settings)) {
-				add(c.Op.String(), name, strings.HasPrefix(name, kv.SettingsOfACL))
+				add(c.Op.String(), name, strings.HasPrefix(name, settings.ACLPrefix))
 			}
 		}
 		if !c.HasTxn() {

@@ -23,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/divergence"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // A quarantined partition runs without raft. It cannot lead, vote, send or install a snapshot,
@@ -142,7 +143,7 @@ func (c *Checker) LoadQuarantine(id string) (bool, error) {
 // level beyond what the quarantining version supported, and returns its index, or 0. That version's state machine had
 // stopped at this entry, so its hash is no evidence of divergence. Version 0.2.0 hashes such a state while it exits.
 func stoppedAt(log raft.LogStore, q *divergence.Quarantine) uint64 {
-	supported := cmp.Or(q.SupportedLevel, kv.Level7)
+	supported := cmp.Or(q.SupportedLevel, formatlevel.V7)
 	if supported >= kv.LatestLevel() {
 		return 0
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // limits are the time limits of a log's operations. They derive from the cluster's settings, which change at run time.
@@ -28,7 +29,7 @@ func (l limits) off() bool { return l.threshold > l.maxSync }
 func (c *Options) defaults() map[string]string {
 	d := kv.DefaultSettings(c.Failover.Mode != options.Disabled)
 	if c.MaxSyncDefault > 0 {
-		d[kv.SettingMaxSyncDuration] = c.MaxSyncDefault.String()
+		d[settings.MaxSyncDuration] = c.MaxSyncDefault.String()
 	}
 	return d
 }
@@ -46,8 +47,8 @@ func limitsOf(set map[string]string, defaults map[string]string) limits {
 		}
 		return d
 	}
-	l := limits{threshold: value(kv.SettingUnhealthyOpThreshold), maxSync: value(kv.SettingMaxSyncDuration), hedge: value(kv.SettingHedge)}
-	l.hashInterval = value(kv.SettingHashInterval)
+	l := limits{threshold: value(settings.UnhealthyOpThreshold), maxSync: value(settings.MaxSyncDuration), hedge: value(settings.Hedge)}
+	l.hashInterval = value(settings.HashInterval)
 	switch l.hedge {
 	case kv.Auto:
 		l.hedge = failover.HedgeAuto

@@ -10,8 +10,8 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/failover"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 func TestLimitsOf(t *testing.T) {
@@ -27,14 +27,14 @@ func TestLimitsOf(t *testing.T) {
 		"nobody set anything":  {nil, with(options.SideDisk, 0), limits{100 * time.Millisecond, 40 * time.Second, failover.HedgeAuto, time.Minute}, false},
 		"without failover":     {nil, with(options.Disabled, 0), limits{100 * time.Millisecond, 20 * time.Second, failover.HedgeAuto, time.Minute}, false},
 		"from the environment": {nil, with(options.SideDisk, time.Minute), limits{100 * time.Millisecond, time.Minute, failover.HedgeAuto, time.Minute}, false},
-		"a setting goes before the environment": {map[string]string{kv.SettingMaxSyncDuration: "30s"}, with(options.SideDisk, time.Minute),
+		"a setting goes before the environment": {map[string]string{settings.MaxSyncDuration: "30s"}, with(options.SideDisk, time.Minute),
 			limits{100 * time.Millisecond, 30 * time.Second, failover.HedgeAuto, time.Minute}, false},
-		"both disks at once": {map[string]string{kv.SettingHedge: "0s"}, with(options.SideDisk, 0),
+		"both disks at once": {map[string]string{settings.Hedge: "0s"}, with(options.SideDisk, 0),
 			limits{100 * time.Millisecond, 40 * time.Second, failover.HedgeAtOnce, time.Minute}, false},
-		"a hedge of one's own": {map[string]string{kv.SettingHedge: "3ms"}, with(options.SideDisk, 0),
+		"a hedge of one's own": {map[string]string{settings.Hedge: "3ms"}, with(options.SideDisk, 0),
 			limits{100 * time.Millisecond, 40 * time.Second, 3 * time.Millisecond, time.Minute}, false},
-		"turned off": {map[string]string{kv.SettingUnhealthyOpThreshold: "41s"}, with(options.SideDisk, 0), limits{41 * time.Second, 40 * time.Second, failover.HedgeAuto, time.Minute}, true},
-		"a cache of another version": {map[string]string{kv.SettingMaxSyncDuration: "never", "storage.unknown": "1"}, with(options.SideDisk, 0),
+		"turned off": {map[string]string{settings.UnhealthyOpThreshold: "41s"}, with(options.SideDisk, 0), limits{41 * time.Second, 40 * time.Second, failover.HedgeAuto, time.Minute}, true},
+		"a cache of another version": {map[string]string{settings.MaxSyncDuration: "never", "storage.unknown": "1"}, with(options.SideDisk, 0),
 			limits{100 * time.Millisecond, 40 * time.Second, failover.HedgeAuto, time.Minute}, false},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -70,7 +70,7 @@ func (e *Endpoints) stateFor(w http.ResponseWriter, r *http.Request, p *request.
 	p.Partition = "default"
 	c, err := e.reader.Catalog(w, r, p, kv.Query{Kind: kv.QueryACL})
 	if err == nil {
-		err = c.ID.Check(acl.ACL, "", acl.Read) // the permission may have been revoked during the wait
+		err = c.ID.Check(aclrules.ACL, "", aclrules.Read) // the permission may have been revoked during the wait
 	}
 	return c.All, err
 }

@@ -15,13 +15,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 var errBootstrapRestricted = fmt.Errorf("%w: ACL bootstrap requires a server's owner token, because %s is true: "+
-	"run holdfast acl bootstrap as root on a server, or add a holdfast_acl_token with the policy global-management", acl.ErrDenied, kv.SettingRestrictBootstrap)
+	"run holdfast acl bootstrap as root on a server, or add a holdfast_acl_token with the policy global-management", acl.ErrDenied, settings.RestrictBootstrap)
 
 var errResetRestricted = fmt.Errorf("%w: ACL bootstrap after a reset requires this server's owner token or its agent recovery token, because %s is true: "+
-	"run holdfast acl bootstrap as root on this server, or send the acl.tokens.agent_recovery of its configuration", acl.ErrDenied, kv.SettingRestrictBootstrap)
+	"run holdfast acl bootstrap as root on this server, or send the acl.tokens.agent_recovery of its configuration", acl.ErrDenied, settings.RestrictBootstrap)
 
 // Bootstrap creates the first management token, if the cluster's settings allow the client to do so.
 func (e *Endpoints) Bootstrap(w http.ResponseWriter, r *http.Request, p *request.Params) error {
@@ -52,7 +53,7 @@ func (e *Endpoints) bootstrap(w http.ResponseWriter, r *http.Request, p *request
 	if err := request.ReadOptional(w, r, &req); err != nil {
 		return err
 	}
-	was, _ := c.Object(kv.ACL, acl.BootstrapName)
+	was, _ := c.Object(kv.ACL, kv.BootstrapName)
 	reset, done := acl.BootstrapResetIndex(c)
 	if !done && e.guard.Restrictions.ACL.InitialManagementToken != "" { // the server is about to create it
 		return fmt.Errorf("%w: ACL bootstrap no longer allowed: acl.tokens.initial_management is configured", acl.ErrDenied)
@@ -75,7 +76,7 @@ func (e *Endpoints) bootstrap(w http.ResponseWriter, r *http.Request, p *request
 		}
 	}
 	authz.AuditDetail(ctx, "accessor", t.AccessorID)
-	marker, err := object("", acl.BootstrapName, "", map[string]any{"Time": t.CreateTime}, was.ModifyIndex)
+	marker, err := object("", kv.BootstrapName, "", map[string]any{"Time": t.CreateTime}, was.ModifyIndex)
 	if err != nil {
 		return err
 	}
@@ -97,8 +98,8 @@ func (e *Endpoints) bootstrap(w http.ResponseWriter, r *http.Request, p *request
 }
 
 func restrictsBootstrap(c kv.Catalog) bool {
-	settings := c.Settings()
-	return settings.Enabled(kv.SettingRestrictBootstrap) && settings.Set[kv.SettingACLDefault] == "deny"
+	stored := c.Settings()
+	return stored.Enabled(settings.RestrictBootstrap) && stored.Set[settings.ACLDefault] == "deny"
 }
 
 // administersNode reports whether a secret is one that only this machine's administrator can have. A server without a host agent
@@ -113,10 +114,10 @@ func (e *Endpoints) administersNode(secret string) bool {
 // when the token is deleted or expires. The record is an ordinary operation of the same command, which servers of all
 // versions apply alike.
 func closeBootstrap(c kv.Catalog, managed func() bool) []kv.TxnOp {
-	if _, closed := c.Object(kv.ACL, acl.BootstrapName); closed || !managed() {
+	if _, closed := c.Object(kv.ACL, kv.BootstrapName); closed || !managed() {
 		return nil
 	}
-	return []kv.TxnOp{kv.ACL.Set(&kv.Object{Name: acl.BootstrapName, JSON: []byte("{}")})}
+	return []kv.TxnOp{kv.ACL.Set(&kv.Object{Name: kv.BootstrapName, JSON: []byte("{}")})}
 }
 
 // closeBootstrapForToken is closeBootstrap for the versions of a token before and after a write.

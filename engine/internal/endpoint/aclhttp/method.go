@@ -54,7 +54,7 @@ func (e *Endpoints) AuthMethod(w http.ResponseWriter, r *http.Request, p *reques
 	case !exists && (p.Rest != "" || r.Method == http.MethodGet):
 		return notFound("auth method")
 	case r.Method == http.MethodGet:
-		if e.guard.Check(r.Context(), acl.ACL, "", acl.Write) != nil {
+		if e.guard.Check(r.Context(), aclrules.ACL, "", aclrules.Write) != nil {
 			login.Redact(&was)
 		}
 		return request.WriteJSON(w, shownMethod(was), p.Pretty)

@@ -77,7 +77,7 @@ func tokenForResponse(c kv.Catalog, t api.ACLToken, reveal bool) api.ACLToken {
 		o, _ := c.Object(kv.ACL, acl.TokenPrefix+t.AccessorID)
 		t.SecretID = acl.ReadableSecret(c, &o)
 	}
-	t.SecretID = cmp.Or(t.SecretID, authz.HiddenSecret)
+	t.SecretID = cmp.Or(t.SecretID, acl.HiddenSecret)
 	if t.AccessorID == acl.AnonymousID {
 		t.SecretID = acl.AnonymousSecret
 	}
@@ -86,7 +86,7 @@ func tokenForResponse(c kv.Catalog, t api.ACLToken, reveal bool) api.ACLToken {
 
 // reveals reports whether the response to a request contains stored secrets.
 func (e *Endpoints) reveals(ctx context.Context, c kv.Catalog) bool {
-	return acl.SecretsReadable(c) && e.guard.Check(ctx, acl.ACL, "", acl.Write) == nil
+	return acl.SecretsReadable(c) && e.guard.Check(ctx, aclrules.ACL, "", aclrules.Write) == nil
 }
 
 // registers reports whether a token has the identity or the template of a service.
@@ -328,7 +328,7 @@ func completeToken(ctx context.Context, c kv.Catalog, t, was *api.ACLToken, isNe
 		}
 		t.CreateTime = time.Now().UTC()
 	} else {
-		if t.SecretID == authz.HiddenSecret || was.AccessorID == acl.AnonymousID { // checkUpdate has verified any other secret
+		if t.SecretID == acl.HiddenSecret || was.AccessorID == acl.AnonymousID { // checkUpdate has verified any other secret
 			t.SecretID = ""
 		}
 		t.SecretID, t.AuthMethod = strings.ToLower(t.SecretID), was.AuthMethod
@@ -402,7 +402,7 @@ func (e *Endpoints) writeToken(w http.ResponseWriter, r *http.Request, p *reques
 	}
 	o := e.written(r.Context(), acl.TokenPrefix+t.AccessorID)
 	if index != 0 || t.AccessorID == acl.AnonymousID { // an update, whose caller may write ACLs
-		t.SecretID = cmp.Or(acl.ReadableSecret(c, o), authz.HiddenSecret)
+		t.SecretID = cmp.Or(acl.ReadableSecret(c, o), acl.HiddenSecret)
 	} else if request.OriginOf(r.Context()) != nil {
 		if err := firstToken(r.Context(), t, o); err != nil {
 			return err
@@ -460,7 +460,7 @@ func (req *tokenRequest) checkUpdate(c kv.Catalog, was *api.ACLToken, hash strin
 	switch {
 	case req.AccessorID != "" && !strings.EqualFold(req.AccessorID, was.AccessorID):
 		return request.BadRequest("Invalid AccessorID: it does not match the ID in the path")
-	case req.SecretID != "" && req.SecretID != authz.HiddenSecret && acl.AliasOf(req.SecretID) != hash:
+	case req.SecretID != "" && req.SecretID != acl.HiddenSecret && acl.AliasOf(req.SecretID) != hash:
 		return request.BadRequest("Changing a token's SecretID is not permitted: create another token, and delete this one")
 	case req.changesExpiration(was):
 		return request.BadRequest("Cannot change expiration time of a token: create another one")

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/profiling"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // Backend is the part of a node that the endpoints use.
@@ -114,7 +115,7 @@ func (e *Endpoints) Token(w http.ResponseWriter, r *http.Request, p *request.Par
 	if !acl.WellFormed(req.Token) {
 		return request.BadRequest("Invalid Token: %v", acl.ErrMalformed)
 	}
-	if req.Token == authz.HiddenSecret { // it would replace a token that works
+	if req.Token == acl.HiddenSecret { // it would replace a token that works
 		return request.BadRequest("Invalid Token: %v", authz.ErrHiddenSecret)
 	}
 	err = e.guard.Restrictions.ACL.SetToken(kind, req.Token)
@@ -166,5 +167,5 @@ func (e *Endpoints) mayProfile(ctx context.Context) error {
 	case id == nil && !e.guard.Restrictions.EnableDebug:
 		return errDebugDisabled
 	}
-	return id.Check(acl.Operator, "", acl.Read)
+	return id.Check(aclrules.Operator, "", aclrules.Read)
 }

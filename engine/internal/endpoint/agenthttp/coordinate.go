@@ -24,6 +24,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 func coordinateOf(node string, c *coordinate.Coordinate) api.NodeCoordinate {
@@ -69,7 +70,7 @@ func (e *Endpoints) coordinates(ctx context.Context, spend func(int) error, id *
 	for _, node := range slices.Sorted(maps.Keys(where)) {
 		all = append(all, coordinateOf(node, where[node]))
 	}
-	return authz.FilterReadable(ctx, all, func(c *api.NodeCoordinate) bool { return id.May(acl.Node, c.Node, acl.Read) }), nil
+	return authz.FilterReadable(ctx, all, func(c *api.NodeCoordinate) bool { return id.May(aclrules.Node, c.Node, aclrules.Read) }), nil
 }
 
 func (e *Endpoints) CoordinateNodes(w http.ResponseWriter, r *http.Request, p *request.Params) error {
@@ -123,7 +124,7 @@ func (e *Endpoints) CoordinateUpdate(w http.ResponseWriter, r *http.Request, p *
 	case req.Segment != "":
 		return request.Unsupported("network segments", "omit Segment")
 	}
-	if err := e.guard.Check(r.Context(), acl.Node, req.Node, acl.Write); err != nil {
+	if err := e.guard.Check(r.Context(), aclrules.Node, req.Node, aclrules.Write); err != nil {
 		return err
 	}
 	pool := e.node.Pool()

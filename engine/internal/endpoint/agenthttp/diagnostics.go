@@ -10,8 +10,8 @@ import (
 	"net/http"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/redact"
 )
 
@@ -40,7 +40,7 @@ func (e *Endpoints) diagnostics(w http.ResponseWriter, r *http.Request, p *reque
 	if err != nil {
 		return err
 	}
-	if err := cmp.Or(id.Check(acl.Operator, "", acl.Read), id.Check(acl.Agent, node, acl.Read)); err != nil {
+	if err := cmp.Or(id.Check(aclrules.Operator, "", aclrules.Read), id.Check(aclrules.Agent, node, aclrules.Read)); err != nil {
 		return err
 	}
 	if e.cfg.Diagnostics == nil {

@@ -11,11 +11,11 @@ import (
 	"strings"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 type eventResponse struct {
@@ -87,7 +87,7 @@ func (feed eventFeed) list(ctx context.Context) (all []eventResponse, index uint
 		e := &events[i]
 		switch {
 		case feed.name != "" && e.Name != feed.name:
-		case !id.May(acl.Event, e.Name, acl.Read):
+		case !id.May(aclrules.Event, e.Name, aclrules.Read):
 			authz.MarkFiltered(ctx)
 		default:
 			all, index = append(all, responseOf(e)), gossip.EventIndex(e.ID)

@@ -18,11 +18,11 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // agentMember is one node in the response of /v1/agent/members.
@@ -85,7 +85,7 @@ func (e *Endpoints) Members(w http.ResponseWriter, r *http.Request, p *request.P
 			}
 			all = e.members(known)
 		}
-		return l.AddAll(authz.FilterReadable(r.Context(), all, func(m *agentMember) bool { return id.May(acl.Node, m.Name, acl.Read) }))
+		return l.AddAll(authz.FilterReadable(r.Context(), all, func(m *agentMember) bool { return id.May(aclrules.Node, m.Name, aclrules.Read) }))
 	})
 }
 

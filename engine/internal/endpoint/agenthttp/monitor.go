@@ -13,8 +13,8 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 const (
@@ -72,7 +72,7 @@ func (e *Endpoints) Monitor(w http.ResponseWriter, r *http.Request, p *request.P
 	defer log.DeregisterSink(sink)
 
 	node := e.node.Name()
-	authorize := func(ctx context.Context) error { return e.guard.Check(ctx, acl.Agent, node, acl.Read) }
+	authorize := func(ctx context.Context) error { return e.guard.Check(ctx, aclrules.Agent, node, aclrules.Read) }
 	ctx, stop := e.guard.WhileAuthorized(r, authorize)
 	defer stop()
 
@@ -119,7 +119,7 @@ func (e *Endpoints) MetricsStream(w http.ResponseWriter, r *http.Request, p *req
 		return request.Error(http.StatusNotImplemented, "this node does not provide metrics")
 	}
 	node := e.node.Name()
-	ctx, stop := e.guard.WhileAuthorized(r, func(ctx context.Context) error { return e.guard.Check(ctx, acl.Agent, node, acl.Read) })
+	ctx, stop := e.guard.WhileAuthorized(r, func(ctx context.Context) error { return e.guard.Check(ctx, aclrules.Agent, node, aclrules.Read) })
 	defer stop()
 	tick := time.NewTicker(metricsInterval)
 	defer tick.Stop()

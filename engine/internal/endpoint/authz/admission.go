@@ -76,7 +76,7 @@ func (g *Guard) Client(ctx context.Context) budget.Client {
 
 // client returns the client of a request with the given token, and whether it is a client node acting for itself. An
 // unknown token counts as no token: inventing tokens would otherwise multiply a client's share.
-func (g *Guard) client(ctx context.Context, secret string, confirm bool) (admission.Client, bool) {
+func (g *Guard) client(ctx context.Context, secret string, confirm bool) (budget.Client, bool) {
 	origin := request.OriginOf(ctx)
 	if origin != nil && origin.Own {
 		return budget.Node(origin.Node), true

@@ -185,7 +185,7 @@ func (g *Guard) Audited(action string, needs Right, serve request.Handler, w htt
 		fields = append(fields, entry.details...)
 		if entry.secret {
 			r = r.Clone(r.Context())
-			r.URL.Path = route + HiddenSecret
+			r.URL.Path = route + acl.HiddenSecret
 		}
 		switch failure := cmp.Or(entry.failure, err); {
 		case failure == nil:

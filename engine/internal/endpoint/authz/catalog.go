@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // Catalog returns the caller's view of the catalog. The identity is resolved again after the read, during which a lagging
@@ -99,7 +100,7 @@ func keepForeignNodes(id *acl.Identity, state kv.Catalog, ops []kv.TxnOp) []kv.T
 	ops = slices.Clone(ops)
 	for i := range ops {
 		if o := &ops[i]; o.Verb == kv.VerbSetNode || o.Verb == kv.VerbCASNode {
-			if about := o.About(); mayNode(id, state, &about, acl.Write) != nil {
+			if about := o.About(); mayNode(id, state, &about, aclrules.Write) != nil {
 				o.KeepExisting()
 			}
 		}
@@ -109,7 +110,7 @@ func keepForeignNodes(id *acl.Identity, state kv.Catalog, ops []kv.TxnOp) []kv.T
 
 // ownsCatalog reports whether an identity may write every entry of the catalog, whatever its state.
 func ownsCatalog(id *acl.Identity) bool {
-	return id.MayAll(acl.Node, "", acl.Write) && id.MayAll(acl.Service, "", acl.Write)
+	return id.MayAll(aclrules.Node, "", aclrules.Write) && id.MayAll(aclrules.Service, "", aclrules.Write)
 }
 
 // writtenServices are the names of the services that a transaction's earlier operations write, by node and ID.
@@ -117,7 +118,7 @@ type writtenServices map[[2]string]string
 
 // mayCatalog authorizes an operation on the catalog. Permissions apply to service names, so service IDs are resolved
 // through state.
-func mayCatalog(id *acl.Identity, state kv.Catalog, written writtenServices, about *kv.About, access acl.Access) error {
+func mayCatalog(id *acl.Identity, state kv.Catalog, written writtenServices, about *kv.About, access aclrules.Access) error {
 	service := func(of string) string {
 		s, _ := state.ServiceOf(about.Node, of)
 		return s.Service
@@ -126,9 +127,9 @@ func mayCatalog(id *acl.Identity, state kv.Catalog, written writtenServices, abo
 		if name == "" {
 			return mayNode(id, state, about, access)
 		}
-		return id.Check(acl.Service, name, access)
+		return id.Check(aclrules.Service, name, access)
 	}
-	if about.Next == nil && access == acl.Write && mayNode(id, state, about, access) == nil {
+	if about.Next == nil && access == aclrules.Write && mayNode(id, state, about, access) == nil {
 		return nil // a deletion by a caller that could delete the whole node
 	}
 	switch about.Table {
@@ -139,20 +140,20 @@ func mayCatalog(id *acl.Identity, state kv.Catalog, written writtenServices, abo
 			return nil // it changes nothing
 		}
 		if other, taken := state.NodeWithID(next.ID); taken { // the registration deletes that node
-			if err := id.Check(acl.Node, other.Node, access); err != nil {
+			if err := id.Check(aclrules.Node, other.Node, access); err != nil {
 				return err
 			}
 		}
 		return mayNode(id, state, about, access)
 	case kv.VerbSetService:
 		if next, ok := about.Next.(api.NodeService); ok {
-			if err := id.Check(acl.Service, next.Service, access); err != nil {
+			if err := id.Check(aclrules.Service, next.Service, access); err != nil {
 				return err
 			}
 			written[[2]string{about.Node, about.ID}] = next.Service
 		}
 		if was := service(about.ID); was != "" {
-			return id.Check(acl.Service, was, access)
+			return id.Check(aclrules.Service, was, access)
 		}
 		return nil
 	}
@@ -173,17 +174,17 @@ func mayCatalog(id *acl.Identity, state kv.Catalog, written writtenServices, abo
 }
 
 // mayNode checks an access to the node of an operation, by the name that the operation writes, or else by the registered one.
-func mayNode(id *acl.Identity, state kv.Catalog, about *kv.About, access acl.Access) error {
+func mayNode(id *acl.Identity, state kv.Catalog, about *kv.About, access aclrules.Access) error {
 	switch next := about.Next.(type) {
 	case api.Node:
-		return id.Check(acl.Node, next.Node, access)
+		return id.Check(aclrules.Node, next.Node, access)
 	case api.HealthCheck:
-		return id.Check(acl.Node, next.Node, access)
+		return id.Check(aclrules.Node, next.Node, access)
 	}
 	if _, registered := state.Node(about.Node); !registered { // the command has its name in lower case
 		id = id.IgnoringCase()
 	}
-	return id.Check(acl.Node, acl.NodeName(state, about.Node), access)
+	return id.Check(aclrules.Node, acl.NodeName(state, about.Node), access)
 }
 
 func sameNode(a, b api.Node) bool {
@@ -234,15 +235,15 @@ func mayWriteNamed(id *acl.Identity, o *request.TxnOp) error {
 	service, field := "", "Service.Service"
 	switch {
 	case o.Node != nil:
-		return id.Check(acl.Node, o.Node.Node.Node.Node, acl.Write)
+		return id.Check(aclrules.Node, o.Node.Node.Node.Node, aclrules.Write)
 	case o.Service != nil:
 		service = o.Service.Service.Service
 	case o.Check.Check.ServiceID == "":
-		return id.Check(acl.Node, o.Check.Check.Node, acl.Write)
+		return id.Check(aclrules.Node, o.Check.Check.Node, aclrules.Write)
 	default:
 		service, field = o.Check.Check.ServiceName, "Check.ServiceName"
 	}
-	err := id.Check(acl.Service, service, acl.Write)
+	err := id.Check(aclrules.Service, service, aclrules.Write)
 	if err != nil && service == "" {
 		return fmt.Errorf("%w (set %s to the name of the service)", err, field)
 	}
@@ -252,7 +253,7 @@ func mayWriteNamed(id *acl.Identity, o *request.TxnOp) error {
 // MayRequestDeregistration requires write on the node as the request spells it, or else on the service that owns the entry.
 func (g *Guard) MayRequestDeregistration(ctx context.Context, partition string, d *api.CatalogDeregistration) error {
 	id, err := g.SettledIdentity(ctx, contract.Default)
-	if err != nil || id.May(acl.Node, d.Node, acl.Write) {
+	if err != nil || id.May(aclrules.Node, d.Node, aclrules.Write) {
 		return err
 	}
 	state, err := g.newest(ctx, partition)
@@ -277,7 +278,7 @@ func (g *Guard) MayRequestDeregistration(ctx context.Context, partition string, 
 	case missing != "":
 		return request.Failed(missing)
 	case service == "":
-		return id.Denied(acl.Node, d.Node, acl.Write)
+		return id.Denied(aclrules.Node, d.Node, aclrules.Write)
 	}
-	return id.Check(acl.Service, service, acl.Write)
+	return id.Check(aclrules.Service, service, aclrules.Write)
 }

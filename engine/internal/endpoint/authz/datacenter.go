@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
@@ -58,7 +59,7 @@ func (g *Guard) Forward(w http.ResponseWriter, r *http.Request, there http.Handl
 			return err
 		}
 		if !needs.Forwards() {
-			return id.Check(acl.ACL, "", acl.Write) // the route may exist in a later version
+			return id.Check(aclrules.ACL, "", aclrules.Write) // the route may exist in a later version
 		}
 		return needs.forward(id, &forwarded{r, &p, rest, needs.access(r), txn})
 	}
@@ -157,7 +158,7 @@ type forwarded struct {
 	*http.Request
 	params *request.Params
 	rest   string // the path after the route's prefix
-	access acl.Access
+	access aclrules.Access
 	txn    []byte // the body of a transaction
 }
 
@@ -166,12 +167,12 @@ type forwarded struct {
 type forwardRule func(*acl.Identity, *forwarded) error
 
 // forwardAll requires access to all names of the resources.
-func forwardAll(resources ...acl.Resource) forwardRule {
+func forwardAll(resources ...aclrules.Resource) forwardRule {
 	return func(id *acl.Identity, f *forwarded) error { return mayAll(id, f.access, resources...) }
 }
 
 // forwardNamed requires access to the name in the path, and to all names of the other resources.
-func forwardNamed(named acl.Resource, others ...acl.Resource) forwardRule {
+func forwardNamed(named aclrules.Resource, others ...aclrules.Resource) forwardRule {
 	return func(id *acl.Identity, f *forwarded) error {
 		return cmp.Or(id.Check(named, f.rest, f.access), mayAll(id, f.access, others...))
 	}
@@ -180,8 +181,8 @@ func forwardNamed(named acl.Resource, others ...acl.Resource) forwardRule {
 // forwardControl returns the rule for routes whose writes can give the caller control of a cluster.
 func forwardControl(read forwardRule) forwardRule {
 	return func(id *acl.Identity, f *forwarded) error {
-		if f.access == acl.Write {
-			return mayAll(id, acl.Write, acl.ACL, acl.Operator)
+		if f.access == aclrules.Write {
+			return mayAll(id, aclrules.Write, aclrules.ACL, aclrules.Operator)
 		}
 		return read(id, f)
 	}
@@ -189,22 +190,24 @@ func forwardControl(read forwardRule) forwardRule {
 
 func forwardKey(id *acl.Identity, f *forwarded) error {
 	if f.Method != http.MethodPut && (f.params.Recurse || f.params.Keys) {
-		return cmp.Or(id.CheckAll(acl.Key, f.rest, f.access), id.CheckList(f.rest)) // write includes list
+		return cmp.Or(id.CheckAll(aclrules.Key, f.rest, f.access), id.CheckList(f.rest)) // write includes list
 	}
-	return id.Check(acl.Key, f.rest, f.access)
+	return id.Check(aclrules.Key, f.rest, f.access)
 }
 
 func forwardQuery(id *acl.Identity, f *forwarded) error {
 	if f.Method == http.MethodGet && strings.HasSuffix(f.rest, "/execute") {
-		return mayAll(id, f.access, acl.Service, acl.Node)
+		return mayAll(id, f.access, aclrules.Service, aclrules.Node)
 	}
-	return mayAll(id, f.access, acl.Query)
+	return mayAll(id, f.access, aclrules.Query)
 }
 
-func forwardACLWrite(id *acl.Identity, _ *forwarded) error { return id.Check(acl.ACL, "", acl.Write) }
+func forwardACLWrite(id *acl.Identity, _ *forwarded) error {
+	return id.Check(aclrules.ACL, "", aclrules.Write)
+}
 
 // mayAll requires an access to all names of the resources.
-func mayAll(id *acl.Identity, access acl.Access, resources ...acl.Resource) error {
+func mayAll(id *acl.Identity, access aclrules.Access, resources ...aclrules.Resource) error {
 	for _, resource := range resources {
 		if err := id.CheckAll(resource, "", access); err != nil {
 			return err
@@ -227,16 +230,16 @@ func forwardTxn(id *acl.Identity, f *forwarded) error {
 		}
 		access := accessOf(verb)
 		if verb == 0 {
-			access = acl.Write
+			access = aclrules.Write
 		}
 		var err error
 		switch {
 		case o.KV == nil:
-			err = mayAll(id, access, acl.Service, acl.Node)
+			err = mayAll(id, access, aclrules.Service, aclrules.Node)
 		case verb == 0, verb == kv.VerbGetTree, verb == kv.VerbDeleteTree:
-			err = id.CheckAll(acl.Key, o.KV.Key, access)
+			err = id.CheckAll(aclrules.Key, o.KV.Key, access)
 		default:
-			err = id.Check(acl.Key, o.KV.Key, access)
+			err = id.Check(aclrules.Key, o.KV.Key, access)
 		}
 		if err != nil {
 			return err

@@ -24,6 +24,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // Backend is the part of a node that holds its clients' data.
@@ -194,8 +196,8 @@ func (g *Guard) mayApply(ctx context.Context, id *acl.Identity, partition string
 		cmd.Value, err = g.authorizeTxn(ctx, id, partition, cmd.Value)
 		return err
 	case cmd.Op == kv.OpDeleteTree:
-		if !id.MayAll(acl.Key, cmd.Key, acl.Write) {
-			return id.Denied(acl.Key, cmd.Key, acl.Write)
+		if !id.MayAll(aclrules.Key, cmd.Key, aclrules.Write) {
+			return id.Denied(aclrules.Key, cmd.Key, aclrules.Write)
 		}
 		return nil
 	case cmd.Op == kv.OpPurge, cmd.Op == kv.OpRestoreKeys:
@@ -204,21 +206,21 @@ func (g *Guard) mayApply(ctx context.Context, id *acl.Identity, partition string
 		return mayRevert(id, cmd)
 	case cmd.Op == kv.OpSettings:
 		for name := range cmd.Settings {
-			if strings.HasPrefix(name, kv.SettingsOfACL) {
-				return id.Check(acl.ACL, "", acl.Write)
+			if strings.HasPrefix(name, settings.ACLPrefix) {
+				return id.Check(aclrules.ACL, "", aclrules.Write)
 			}
 		}
-		return id.Check(acl.Operator, "", acl.Write)
+		return id.Check(aclrules.Operator, "", aclrules.Write)
 	case cmd.Op == kv.OpSession:
 		s, err := kv.SessionOf(&kv.Entry{Key: cmd.Key, Value: cmd.Value})
 		if err != nil {
 			return err
 		}
-		return id.Check(acl.Session, s.Node, acl.Write)
+		return id.Check(aclrules.Session, s.Node, aclrules.Write)
 	case cmd.Op <= kv.OpDeleteCAS || cmd.Op == kv.OpLock || cmd.Op == kv.OpUnlock:
-		return id.Check(acl.Key, cmd.Key, acl.Write)
+		return id.Check(aclrules.Key, cmd.Key, aclrules.Write)
 	}
-	return id.Denied(acl.Operator, "", acl.Write) // unreachable: clients send no other commands
+	return id.Denied(aclrules.Operator, "", aclrules.Write) // unreachable: clients send no other commands
 }
 
 // maySession reports whether a session exists, and requires session write permission on the node that it belongs to.
@@ -231,7 +233,7 @@ func (g *Guard) maySession(ctx context.Context, id *acl.Identity, partition, ses
 	if err != nil {
 		return true, err
 	}
-	return true, id.Check(acl.Session, s.Node, acl.Write)
+	return true, id.Check(aclrules.Session, s.Node, aclrules.Write)
 }
 
 // RenewSession authorizes a renewal and passes it to Backend.RenewSession.
@@ -287,11 +289,11 @@ func mayDoAll(id *acl.Identity, state kv.Catalog, ops []kv.TxnOp) error {
 }
 
 // accessOf returns the access that a verb of a transaction needs.
-func accessOf(v kv.Verb) acl.Access {
+func accessOf(v kv.Verb) aclrules.Access {
 	if v.Writes() || v == kv.VerbCheckNotExists {
-		return acl.Write
+		return aclrules.Write
 	}
-	return acl.Read
+	return aclrules.Read
 }
 
 func mayDo(id *acl.Identity, state kv.Catalog, written writtenServices, op *kv.TxnOp) error {
@@ -304,12 +306,12 @@ func mayDo(id *acl.Identity, state kv.Catalog, written writtenServices, op *kv.T
 		switch {
 		case op.Verb == kv.VerbGetTree: // the result is filtered instead
 			return nil
-		case op.Verb == kv.VerbDeleteTree && !id.MayAll(acl.Key, op.Key, acl.Write):
-			return id.Denied(acl.Key, op.Key, acl.Write)
+		case op.Verb == kv.VerbDeleteTree && !id.MayAll(aclrules.Key, op.Key, aclrules.Write):
+			return id.Denied(aclrules.Key, op.Key, aclrules.Write)
 		}
-		return id.Check(acl.Key, op.Key, access)
+		return id.Check(aclrules.Key, op.Key, access)
 	case kv.VerbSetACL:
-		return id.Check(acl.ACL, "", access)
+		return id.Check(aclrules.ACL, "", access)
 	case kv.VerbSetQuery:
 		return mayQuery(id, state, &kv.Object{Name: op.Key, Alias: about.Alias, JSON: []byte(about.JSON)})
 	}
@@ -330,8 +332,8 @@ func (g *Guard) newest(ctx context.Context, partition string) (kv.Catalog, error
 func mayQuery(id *acl.Identity, state kv.Catalog, next *kv.Object) error {
 	was, _ := state.Object(kv.Queries, next.Name)
 	for _, version := range []*kv.Object{&was, next} {
-		if name, ruled := acl.QueryName(version); ruled && !id.May(acl.Query, name, acl.Write) {
-			return id.Denied(acl.Query, name, acl.Write)
+		if name, ruled := acl.QueryName(version); ruled && !id.May(aclrules.Query, name, aclrules.Write) {
+			return id.Denied(aclrules.Query, name, aclrules.Write)
 		}
 	}
 	return nil
@@ -348,7 +350,7 @@ func (g *Guard) Read(ctx context.Context, partition string, q kv.Query, c contra
 	}
 	switch q.Kind {
 	case kv.QueryGet:
-		err = id.Check(acl.Key, q.Key, acl.Read)
+		err = id.Check(aclrules.Key, q.Key, aclrules.Read)
 	case kv.QueryTxn, kv.QueryCatalogTxn:
 		var ops []byte
 		ops, err = g.authorizeTxn(ctx, id, partition, []byte(q.Key))
@@ -376,7 +378,7 @@ func (g *Guard) Read(ctx context.Context, partition string, q kv.Query, c contra
 		}
 		a.Entries = FilterReadable(ctx, a.Entries, func(e *kv.Entry) bool {
 			s, err := kv.SessionOf(e)
-			return err == nil && id.May(acl.Session, s.Node, acl.Read)
+			return err == nil && id.May(aclrules.Session, s.Node, aclrules.Read)
 		})
 	}
 	return a, m, err
@@ -394,7 +396,7 @@ func filterTxnResult(ctx context.Context, id *acl.Identity, result []byte) []byt
 	if err != nil || len(res.Entries) == 0 {
 		return result
 	}
-	chosen := FilterReadable(ctx, res.Entries, func(e *kv.Entry) bool { return e.Key == "" || id.May(acl.Key, e.Key, acl.Read) })
+	chosen := FilterReadable(ctx, res.Entries, func(e *kv.Entry) bool { return e.Key == "" || id.May(aclrules.Key, e.Key, aclrules.Read) })
 	if len(chosen) == len(res.Entries) {
 		return result
 	}

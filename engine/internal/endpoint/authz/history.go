@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // HistoryRight is the right of the routes for the history of keys.
@@ -19,19 +20,19 @@ var HistoryRight = perData(forwardHistory)
 
 // mayUseHistory requires write permission on all keys of a span, and an operator's access. Old values can be secrets that a
 // key's readers and writers never had, so no permission on keys suffices. Nothing is filtered: a restore needs all keys.
-func mayUseHistory(id *acl.Identity, keys kv.KeySpan, operator acl.Access) error {
+func mayUseHistory(id *acl.Identity, keys kv.KeySpan, operator aclrules.Access) error {
 	check := id.Check
 	if keys.Prefix {
 		check = id.CheckAll
 	}
-	return cmp.Or(check(acl.Key, keys.Key, acl.Write), id.Check(acl.Operator, "", operator))
+	return cmp.Or(check(aclrules.Key, keys.Key, aclrules.Write), id.Check(aclrules.Operator, "", operator))
 }
 
 // scopeOfRuns returns the widest folder around keys whose history an identity may use, or else the keys themselves.
 func scopeOfRuns(id *acl.Identity, keys kv.KeySpan) kv.KeySpan {
 	for end := range len(keys.Key) + 1 {
 		folder := kv.KeySpan{Key: keys.Key[:end], Prefix: true}
-		if (end == 0 || keys.Key[end-1] == '/') && mayUseHistory(id, folder, acl.Read) == nil {
+		if (end == 0 || keys.Key[end-1] == '/') && mayUseHistory(id, folder, aclrules.Read) == nil {
 			return folder
 		}
 	}
@@ -44,13 +45,13 @@ func (g *Guard) ScopeOfRuns(ctx context.Context, keys kv.KeySpan, c contract.Con
 	if err != nil {
 		return keys, err
 	}
-	return scopeOfRuns(id, keys), mayUseHistory(id, keys, acl.Read)
+	return scopeOfRuns(id, keys), mayUseHistory(id, keys, aclrules.Read)
 }
 
 func forwardHistory(id *acl.Identity, f *forwarded) error {
-	operator := acl.Read
+	operator := aclrules.Read
 	if f.Method == http.MethodDelete {
-		operator = acl.Write
+		operator = aclrules.Write
 	}
 	return mayUseHistory(id, kv.KeySpan{Key: f.rest, Prefix: f.params.Recurse}, operator)
 }
@@ -58,9 +59,9 @@ func forwardHistory(id *acl.Identity, f *forwarded) error {
 // mayChangeHistory authorizes a kv.OpPurge or a kv.OpRestoreKeys.
 func mayChangeHistory(id *acl.Identity, cmd *kv.Command) error {
 	if cmd.Op == kv.OpPurge {
-		return mayUseHistory(id, cmd.Span(), acl.Write)
+		return mayUseHistory(id, cmd.Span(), aclrules.Write)
 	}
-	return mayUseHistory(id, cmd.Span(), acl.Read)
+	return mayUseHistory(id, cmd.Span(), aclrules.Read)
 }
 
 // maxHistoryLag is how long a follower waits for its own copy of the history.
@@ -68,7 +69,7 @@ const maxHistoryLag = 5 * time.Second
 
 // History returns a history, of which the caller may use only the part about keys.
 func (g *Guard) History(ctx context.Context, partition string, keys kv.KeySpan, c contract.Consistency) (kv.History, contract.Meta, error) {
-	return g.history(ctx, partition, keys, c, func(id *acl.Identity) error { return mayUseHistory(id, keys, acl.Read) })
+	return g.history(ctx, partition, keys, c, func(id *acl.Identity) error { return mayUseHistory(id, keys, aclrules.Read) })
 }
 
 func (g *Guard) history(

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // Access resolves tokens to identities. A request's token is resolved once for the route, and again whenever the request
@@ -100,7 +101,7 @@ func (g *Guard) Identity(ctx context.Context) (*acl.Identity, error) {
 	}
 	id, err := g.Access.Who(ctx, c.secret)
 	c.decided.Store(id)
-	if c.secret == HiddenSecret && errors.Is(err, acl.ErrUnknown) {
+	if c.secret == acl.HiddenSecret && errors.Is(err, acl.ErrUnknown) {
 		return nil, fmt.Errorf("%w: %w", err, ErrHiddenSecret)
 	}
 	return id, err
@@ -114,7 +115,7 @@ func MarkFiltered(ctx context.Context) {
 }
 
 // Check returns an error if the request's sender lacks a permission.
-func (g *Guard) Check(ctx context.Context, r acl.Resource, name string, a acl.Access) error {
+func (g *Guard) Check(ctx context.Context, r aclrules.Resource, name string, a aclrules.Access) error {
 	id, err := g.Identity(ctx)
 	if err != nil {
 		return err
@@ -142,9 +143,6 @@ func (g *Guard) Holder(ctx context.Context, hash string) (*acl.Identity, error) 
 // ErrACLsOff is Consul's response to every request under /v1/acl while ACLs are disabled.
 var ErrACLsOff = request.Error(http.StatusUnauthorized, "ACL support disabled")
 
-// HiddenSecret replaces a secret in responses and logs.
-const HiddenSecret = acl.HiddenSecret
-
 // ErrHiddenSecret means that a client has copied HiddenSecret from a response, and uses it as a token.
-var ErrHiddenSecret = errors.New(HiddenSecret + " is a placeholder for a secret that could not be read: " +
+var ErrHiddenSecret = errors.New(acl.HiddenSecret + " is a placeholder for a secret that could not be read: " +
 	"use the SecretID that was returned when the token was created, or create another token")

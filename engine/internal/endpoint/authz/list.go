@@ -11,6 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/keylist"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // aclPartition holds the tokens and their rules.
@@ -56,7 +57,7 @@ func (g *Guard) tryList(ctx context.Context, partition string, q kv.Query, c con
 		if err != nil {
 			return err
 		}
-		if current != id && current.Fingerprint(acl.Key) != id.Fingerprint(acl.Key) {
+		if current != id && current.Fingerprint(aclrules.Key) != id.Fingerprint(aclrules.Key) {
 			return errRulesChanged
 		}
 		confirmed = true

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // Local is the caller's view of this node's services and checks. It wraps the methods of localstate.Agent with ACL
@@ -46,7 +47,7 @@ func (g *Guard) Local(ctx context.Context) (Local, error) {
 	on, allows := g.Access.On()
 	node := g.node.Name()
 	if err == nil {
-		err = id.CheckEntriesOf(node, acl.Write) // a client node's certificate does not extend to a server's services
+		err = id.CheckEntriesOf(node, aclrules.Write) // a client node's certificate does not extend to a server's services
 	}
 	var claims *localstate.Claims
 	if assumed && (id == nil || id.Accessor != acl.OwnerName) {
@@ -61,7 +62,7 @@ func (g *Guard) assumesACLs() bool {
 }
 
 // check returns an error if the caller lacks a permission. Every permission that a change needs must pass through it.
-func (o Local) check(resource acl.Resource, name string, a acl.Access) error {
+func (o Local) check(resource aclrules.Resource, name string, a aclrules.Access) error {
 	o.claims.Add(resource, name, a)
 	return o.id.Check(resource, name, a)
 }
@@ -78,22 +79,22 @@ func (g *Guard) NodeMeta() map[string]string {
 }
 
 // owner checks a permission on a service, or on the node if the name is empty.
-func (o Local) owner(name string, a acl.Access) error {
+func (o Local) owner(name string, a aclrules.Access) error {
 	if name == "" {
-		return o.check(acl.Node, o.node, a)
+		return o.check(aclrules.Node, o.node, a)
 	}
-	return o.check(acl.Service, name, a)
+	return o.check(aclrules.Service, name, a)
 }
 
 // mayWrite requires write permission on the service with the given ID, or on the node if that service does not exist.
 func (o Local) mayWrite(has localstate.Owners, service string) error {
-	return o.owner(has.ServiceName(service), acl.Write)
+	return o.owner(has.ServiceName(service), aclrules.Write)
 }
 
 // Services returns the services that the caller may read, and a channel that is closed at the next change.
 func (o Local) Services() (map[string]api.NodeService, <-chan struct{}) {
 	all, changed := o.agent.Services()
-	return visible(o, all, func(s api.NodeService) bool { return o.id.May(acl.Service, s.Service, acl.Read) }), changed
+	return visible(o, all, func(s api.NodeService) bool { return o.id.May(aclrules.Service, s.Service, aclrules.Read) }), changed
 }
 
 // Len returns the number of all services and checks, which must not be shown to the caller.
@@ -101,7 +102,7 @@ func (o Local) Len() int { return o.agent.Len() }
 
 // Checks returns the checks that the caller may read.
 func (o Local) Checks() map[string]api.HealthCheck {
-	return visible(o, o.agent.Checks(), func(c api.HealthCheck) bool { return o.owner(c.ServiceName, acl.Read) == nil })
+	return visible(o, o.agent.Checks(), func(c api.HealthCheck) bool { return o.owner(c.ServiceName, aclrules.Read) == nil })
 }
 
 // visible is like FilterReadable for entries by ID. It does not modify all.
@@ -142,7 +143,7 @@ func (o Local) mayReplaceService(has localstate.Owners, id string) error {
 		names = append(names, contract.ServersName)
 	}
 	for _, name := range names {
-		if err := o.owner(name, acl.Write); err != nil {
+		if err := o.owner(name, aclrules.Write); err != nil {
 			return err
 		}
 	}
@@ -171,17 +172,17 @@ func (o Local) mayRun(has localstate.Owners, d *servicedef.Check) error {
 		return request.Error(http.StatusForbidden, "Permission denied: script checks over HTTP need ACLs that deny by default, "+
 			"because any client could run commands otherwise. Enable them, or define the check in a configuration file")
 	case kind == servicedef.Script:
-		return o.owner("", acl.Write)
+		return o.owner("", aclrules.Write)
 	case d.AliasNode != "":
-		return o.check(acl.Node, d.AliasNode, acl.Read)
+		return o.check(aclrules.Node, d.AliasNode, aclrules.Read)
 	case has.ServiceName(d.AliasService) != "":
-		return o.owner(has.ServiceName(d.AliasService), acl.Read)
+		return o.owner(has.ServiceName(d.AliasService), aclrules.Read)
 	}
 	return nil
 }
 
 func (o Local) AddService(ctx context.Context, s servicedef.Service, replace bool) error {
-	if err := o.check(acl.Service, s.Service, acl.Write); err != nil && s.Service != "" {
+	if err := o.check(aclrules.Service, s.Service, aclrules.Write); err != nil && s.Service != "" {
 		return err
 	}
 	return o.agent.AddService(ctx, s, replace, o.charged(o.by(func(has localstate.Owners) (err error) {

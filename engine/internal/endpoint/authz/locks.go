@@ -7,9 +7,9 @@ import (
 	"context"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // A Lock is a key and its lock delay, in one state.
@@ -27,7 +27,7 @@ func (g *Guard) Lock(ctx context.Context, partition, key string, c contract.Cons
 		if err != nil {
 			return err
 		}
-		return id.Check(acl.Key, key, acl.Read)
+		return id.Check(aclrules.Key, key, aclrules.Read)
 	}
 	if err := authorize(); err != nil {
 		return Lock{}, err

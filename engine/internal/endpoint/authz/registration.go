@@ -10,13 +10,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // strictRegistration reports whether the setting catalog.strict_registration applies to a request. It does not apply to
 // the writes of a node's own agent.
 func (g *Guard) strictRegistration(ctx context.Context) bool {
 	origin := request.OriginOf(ctx)
-	return (origin == nil || !origin.Own) && g.node.Status.Settings().Settings[kv.SettingStrictRegistration] == "true"
+	return (origin == nil || !origin.Own) && g.node.Status.Settings().Settings[settings.StrictRegistration] == "true"
 }
 
 // refuseUnowned is refuseUnownedIn for a command and the newest catalog.
@@ -49,7 +50,7 @@ func refuseUnownedIn(state kv.Catalog, ops []kv.TxnOp) error {
 		if !exists && catalog.HasAgent(state, about.Node) {
 			return request.BadRequest("the agent of node %q would remove the %s %q, so the setting %s refuses it: "+
 				"register it with /v1/agent/%[2]s/register on that node, or use the name of an external node",
-				about.Node, kind, about.ID, kv.SettingStrictRegistration)
+				about.Node, kind, about.ID, settings.StrictRegistration)
 		}
 	}
 	return nil

@@ -22,9 +22,9 @@ import (
 // Right is the permission that a route requires before its handler runs. The zero value denies every request.
 type Right struct {
 	kind     rightKind
-	resource acl.Resource
-	always   acl.Access  // required for every method; if unspecified, GET needs Read and the others need Write
-	forward  forwardRule // applies instead to a request for another datacenter
+	resource aclrules.Resource
+	always   aclrules.Access // required for every method; if unspecified, GET needs Read and the others need Write
+	forward  forwardRule     // applies instead to a request for another datacenter
 }
 
 type rightKind byte
@@ -49,35 +49,35 @@ const (
 // The rights that routes require.
 var (
 	Public        = Right{kind: open, forward: forwardAll()}
-	OperatorRight = Right{kind: ofAll, resource: acl.Operator, forward: forwardAll(acl.Operator)}
-	KeyringRight  = Right{kind: ofAll, resource: acl.Keyring, forward: forwardAll(acl.Keyring)}
-	ACLRight      = Right{kind: ofAll, resource: acl.ACL, forward: forwardAll(acl.ACL)}
-	ACLReadRight  = Right{kind: ofAll, resource: acl.ACL, always: acl.Read, forward: forwardAll(acl.ACL)}
-	ACLWriteRight = Right{kind: ofAll, resource: acl.ACL, always: acl.Write, forward: forwardAll(acl.ACL)}
-	AgentRight    = Right{kind: ofNode, resource: acl.Agent, forward: forwardAll(acl.Agent)}
-	JoinRight     = Right{kind: ofJoinedNode, resource: acl.Agent, forward: forwardAll(acl.Agent)}
-	NodeRight     = Right{kind: ofNode, resource: acl.Node, forward: forwardAll(acl.Node)}
-	EventRight    = Right{kind: ofName, resource: acl.Event, forward: forwardNamed(acl.Event)}
+	OperatorRight = Right{kind: ofAll, resource: aclrules.Operator, forward: forwardAll(aclrules.Operator)}
+	KeyringRight  = Right{kind: ofAll, resource: aclrules.Keyring, forward: forwardAll(aclrules.Keyring)}
+	ACLRight      = Right{kind: ofAll, resource: aclrules.ACL, forward: forwardAll(aclrules.ACL)}
+	ACLReadRight  = Right{kind: ofAll, resource: aclrules.ACL, always: aclrules.Read, forward: forwardAll(aclrules.ACL)}
+	ACLWriteRight = Right{kind: ofAll, resource: aclrules.ACL, always: aclrules.Write, forward: forwardAll(aclrules.ACL)}
+	AgentRight    = Right{kind: ofNode, resource: aclrules.Agent, forward: forwardAll(aclrules.Agent)}
+	JoinRight     = Right{kind: ofJoinedNode, resource: aclrules.Agent, forward: forwardAll(aclrules.Agent)}
+	NodeRight     = Right{kind: ofNode, resource: aclrules.Node, forward: forwardAll(aclrules.Node)}
+	EventRight    = Right{kind: ofName, resource: aclrules.Event, forward: forwardNamed(aclrules.Event)}
 
 	// DiagnosticsRight leaves the permission on the agent to the handler, because the path may name another node.
-	DiagnosticsRight = Right{kind: ofAll, resource: acl.Operator, forward: forwardAll(acl.Operator, acl.Agent)}
+	DiagnosticsRight = Right{kind: ofAll, resource: aclrules.Operator, forward: forwardAll(aclrules.Operator, aclrules.Agent)}
 
 	// ReplicationRight is public in the local datacenter only.
-	ReplicationRight = Right{kind: open, forward: forwardAll(acl.ACL)}
+	ReplicationRight = Right{kind: open, forward: forwardAll(aclrules.ACL)}
 
 	// TimelineRight leaves the decision about each event to Guard.Events. Another datacenter would not know the token.
-	TimelineRight = Right{kind: open, forward: forwardAll(acl.Operator, acl.ACL, acl.Key, acl.Session, acl.Node, acl.Service)}
+	TimelineRight = Right{kind: open, forward: forwardAll(aclrules.Operator, aclrules.ACL, aclrules.Key, aclrules.Session, aclrules.Node, aclrules.Service)}
 
 	PerKey      = perData(forwardKey)
 	PerTxnOp    = perData(forwardTxn)
-	PerSession  = perData(forwardAll(acl.Session))
-	PerEvent    = perData(forwardAll(acl.Event))
+	PerSession  = perData(forwardAll(aclrules.Session))
+	PerEvent    = perData(forwardAll(aclrules.Event))
 	PerQuery    = perData(forwardQuery)
-	PerName     = perData(forwardAll(acl.Service, acl.Node, acl.Query)) // of DNS
-	PerLock     = perData(forwardAll(acl.Key, acl.Session))
-	PerNode     = perData(forwardAll(acl.Node))
-	PerEntry    = perData(forwardAll(acl.Service, acl.Node))
-	PerInstance = perData(forwardNamed(acl.Service, acl.Node)) // of the service in the path
+	PerName     = perData(forwardAll(aclrules.Service, aclrules.Node, aclrules.Query)) // of DNS
+	PerLock     = perData(forwardAll(aclrules.Key, aclrules.Session))
+	PerNode     = perData(forwardAll(aclrules.Node))
+	PerEntry    = perData(forwardAll(aclrules.Service, aclrules.Node))
+	PerInstance = perData(forwardNamed(aclrules.Service, aclrules.Node)) // of the service in the path
 
 	BootstrapRight = Public.controlling()
 	LoginRight     = Public.controlling()
@@ -100,14 +100,14 @@ func (needs Right) controlling() Right {
 func (needs Right) Forwards() bool { return needs.forward != nil }
 
 // access returns the access level that a request needs.
-func (needs Right) access(r *http.Request) acl.Access {
+func (needs Right) access(r *http.Request) aclrules.Access {
 	switch {
 	case needs.always != aclrules.Unspecified:
 		return needs.always
 	case r.Method == http.MethodGet:
-		return acl.Read
+		return aclrules.Read
 	}
-	return acl.Write
+	return aclrules.Write
 }
 
 // An Await specifies which requests of a route wait until the node knows whether ACLs are enabled. The routes that diagnose
@@ -256,7 +256,7 @@ func (g *Guard) AdmitWhileReturning(r *http.Request, traits routeattr.Set) error
 // Move is like Migration, but a client node may also read the move for itself.
 func (g *Guard) Move(r *http.Request) (*importer.Migration, error) {
 	if o := request.OriginOf(r.Context()); o == nil || !o.Own || r.Method != http.MethodGet {
-		if err := g.Check(r.Context(), acl.ACL, "", acl.Write); err != nil {
+		if err := g.Check(r.Context(), aclrules.ACL, "", aclrules.Write); err != nil {
 			return nil, err
 		}
 		return g.Migration(r)
@@ -280,5 +280,5 @@ func (g *Guard) Migration(r *http.Request) (*importer.Migration, error) {
 	if err != nil {
 		return nil, err
 	}
-	return g.backend.Migration(), id.Check(acl.ACL, "", acl.Write)
+	return g.backend.Migration(), id.Check(aclrules.ACL, "", aclrules.Write)
 }

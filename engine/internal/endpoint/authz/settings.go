@@ -9,8 +9,8 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
@@ -53,7 +53,7 @@ func (g *Guard) ReadableSettings(ctx context.Context, s api.Settings) (api.Setti
 		return s, nil
 	}
 	id, err := g.Identity(ctx)
-	if err != nil || id.May(acl.Operator, "", acl.Write) {
+	if err != nil || id.May(aclrules.Operator, "", aclrules.Write) {
 		return s, err
 	}
 	readable := func(name *string) bool { return mayReadNameOf(id, *name) && !g.hasSecret(*name) }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
@@ -21,19 +22,19 @@ const subjectTimeout = 500 * time.Millisecond
 func mayReadSubject(id *acl.Identity, s api.Subject) bool {
 	switch s.Type {
 	case api.SubjectNode:
-		return id.May(acl.Node, s.Name, acl.Read)
+		return id.May(aclrules.Node, s.Name, aclrules.Read)
 	case api.SubjectService:
 		mayRead := id.May
 		if s.Name == "" { // it could be any
 			mayRead = id.MayAll
 		}
-		return mayRead(acl.Service, s.Name, acl.Read) && id.May(acl.Node, s.Node, acl.Read)
+		return mayRead(aclrules.Service, s.Name, aclrules.Read) && id.May(aclrules.Node, s.Node, aclrules.Read)
 	case api.SubjectCertificate:
-		return id.May(acl.Operator, "", acl.Read)
+		return id.May(aclrules.Operator, "", aclrules.Read)
 	case api.SubjectAuthMethod, api.SubjectToken:
-		return id.May(acl.ACL, "", acl.Read)
+		return id.May(aclrules.ACL, "", aclrules.Read)
 	case api.SubjectSetting:
-		return id.May(acl.Operator, "", acl.Read) && mayReadNameOf(id, s.Name)
+		return id.May(aclrules.Operator, "", aclrules.Read) && mayReadNameOf(id, s.Name)
 	}
 	return false
 }
@@ -42,7 +43,7 @@ func mayReadSubject(id *acl.Identity, s api.Subject) bool {
 // must see all of them.
 func mayReadNameOf(id *acl.Identity, setting string) bool {
 	family, prefix := settings.FamilyOf(setting)
-	return family == nil || !family.OfKeys || id.May(acl.Key, prefix, acl.Read) || id.May(acl.Operator, "", acl.Write)
+	return family == nil || !family.OfKeys || id.May(aclrules.Key, prefix, aclrules.Read) || id.May(aclrules.Operator, "", aclrules.Write)
 }
 
 // ReadableProblems returns problems that name only what the caller may read. A token that is unknown, or that cannot be
@@ -58,7 +59,7 @@ func (g *Guard) ReadableProblems(ctx context.Context, problems []api.Problem) []
 // MayReadConfig reports whether the caller of a status may read a node's configuration, as in /v1/agent/self.
 func (g *Guard) MayReadConfig(ctx context.Context, node string) bool {
 	id, err := g.statusReader(ctx)
-	return err == nil && id.May(acl.Agent, node, acl.Read)
+	return err == nil && id.May(aclrules.Agent, node, aclrules.Read)
 }
 
 func (g *Guard) statusReader(ctx context.Context) (*acl.Identity, error) {

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/timeline"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 )
@@ -52,9 +53,9 @@ func (g *Guard) Events(ctx context.Context, q api.TimelineQuery) (api.Timeline, 
 }
 
 func (g *Guard) eventsFor(ctx context.Context, id *acl.Identity, q api.TimelineQuery) api.Timeline {
-	operates := id.May(acl.Operator, "", acl.Read)
-	seesAuthors := operates || id.May(acl.ACL, "", acl.Read)
-	seesNames := operates && id.MayAll(acl.Service, "", acl.Read) && id.MayAll(acl.Node, "", acl.Read)
+	operates := id.May(aclrules.Operator, "", aclrules.Read)
+	seesAuthors := operates || id.May(aclrules.ACL, "", aclrules.Read)
+	seesNames := operates && id.MayAll(aclrules.Service, "", aclrules.Read) && id.MayAll(aclrules.Node, "", aclrules.Read)
 	t := g.backend.Timeline().Read(ctx, q, func(e *api.TimelineEvent) bool {
 		if !seesAuthors {
 			e.Author = nil
@@ -119,29 +120,29 @@ func mayReadEvent(id *acl.Identity, e *api.TimelineEvent, named bool) bool {
 	case api.TimelineService, api.TimelineRefusal:
 		return mayReadSubject(id, api.Subject{Type: api.SubjectService, Name: e.Subject, Node: e.Node})
 	case api.TimelineUsage:
-		return id.May(acl.Operator, "", acl.Read)
+		return id.May(aclrules.Operator, "", aclrules.Read)
 	case api.TimelineACL:
-		return id.May(acl.ACL, "", acl.Read)
+		return id.May(aclrules.ACL, "", aclrules.Read)
 	case api.TimelineDeletion, api.TimelineWrite:
 		return mayCountKeys(id, e.Subject)
 	case api.TimelineRestore:
-		return mayCountKeys(id, e.Subject) || e.Subject == "" && id.May(acl.Operator, "", acl.Read)
+		return mayCountKeys(id, e.Subject) || e.Subject == "" && id.May(aclrules.Operator, "", aclrules.Read)
 	case api.TimelineQuota:
-		return id.May(acl.Operator, "", acl.Read) && id.May(acl.Key, e.Subject, acl.Read)
+		return id.May(aclrules.Operator, "", aclrules.Read) && id.May(aclrules.Key, e.Subject, aclrules.Read)
 	case api.TimelineLock:
 		knowsKey := named || id.CheckList(e.Subject) == nil
-		return knowsKey && id.May(acl.Key, e.Subject, acl.Read) && id.May(acl.Session, e.Node, acl.Read)
+		return knowsKey && id.May(aclrules.Key, e.Subject, aclrules.Read) && id.May(aclrules.Session, e.Node, aclrules.Read)
 	case api.TimelineNode:
-		return id.May(acl.Node, e.Node, acl.Read)
+		return id.May(aclrules.Node, e.Node, aclrules.Read)
 	case api.TimelineCheck:
-		return e.Check != nil && id.May(acl.Node, e.Node, acl.Read) && (e.Check.ServiceID == "" || id.May(acl.Service, e.Check.Service, acl.Read))
+		return e.Check != nil && id.May(aclrules.Node, e.Node, aclrules.Read) && (e.Check.ServiceID == "" || id.May(aclrules.Service, e.Check.Service, aclrules.Read))
 	}
 	return isPublicEvent(e)
 }
 
 // mayCountKeys reports whether a list of a prefix would show an identity all of its keys.
 func mayCountKeys(id *acl.Identity, prefix string) bool {
-	return id.CheckList(prefix) == nil && id.MayAll(acl.Key, prefix, acl.Read)
+	return id.CheckList(prefix) == nil && id.MayAll(aclrules.Key, prefix, aclrules.Read)
 }
 
 // RecordRestore records that the caller has restored keys under a prefix. source completes the summary, as in "from a backup".

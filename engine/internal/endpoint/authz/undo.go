@@ -15,14 +15,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // UndoRight is the right of the routes whose keys follow from the history or from the body.
 var UndoRight = perData(func(id *acl.Identity, f *forwarded) error {
 	if f.Method == http.MethodGet && f.URL.Query().Has("forecast") {
-		return id.CheckAll(acl.Key, f.rest, acl.Write)
+		return id.CheckAll(aclrules.Key, f.rest, aclrules.Write)
 	}
-	return id.Check(acl.Operator, "", acl.Read)
+	return id.Check(aclrules.Operator, "", aclrules.Read)
 })
 
 // errForeignKeys names no key, because the token may not know of it.
@@ -31,12 +32,12 @@ var errForeignKeys = fmt.Errorf("%w: the token lacks permission 'key:write' on s
 // mayRevert authorizes a kv.OpStage or a kv.OpRevert. Only its sender knows the name of a stage.
 func mayRevert(id *acl.Identity, cmd *kv.Command) error {
 	r, err := cmd.Revert()
-	err = cmp.Or(id.Check(acl.Operator, "", acl.Read), err)
+	err = cmp.Or(id.Check(aclrules.Operator, "", aclrules.Read), err)
 	if err == nil && r.Guard != nil { // its refusal names a key
-		err = mayUseHistory(id, r.Guard.Keys, acl.Read)
+		err = mayUseHistory(id, r.Guard.Keys, aclrules.Read)
 	}
 	for i := 0; err == nil && i < len(r.Edits); i++ {
-		err = id.Check(acl.Key, string(r.Edits[i].Key), acl.Write)
+		err = id.Check(aclrules.Key, string(r.Edits[i].Key), aclrules.Write)
 	}
 	return err
 }
@@ -47,13 +48,13 @@ func (g *Guard) AdmitStage(ctx context.Context, keys kv.KeySpan) error {
 	if err != nil {
 		return err
 	}
-	return mayUseHistory(id, keys, acl.Read)
+	return mayUseHistory(id, keys, aclrules.Read)
 }
 
 // StageYields reports whether the caller's first attempt yields to an active stage. It does unless it may write all keys.
 func (g *Guard) StageYields(ctx context.Context) bool {
 	id, err := g.Identity(ctx)
-	return err != nil || !id.MayAll(acl.Key, "", acl.Write)
+	return err != nil || !id.MayAll(aclrules.Key, "", aclrules.Write)
 }
 
 // An UndoPlanner plans undos on one state, for one caller.
@@ -72,17 +73,17 @@ func (g *Guard) UndoPlanner(ctx context.Context, partition string, keys kv.KeySp
 	p.history, m, err = g.history(ctx, partition, keys, c, func(id *acl.Identity) error {
 		p.id = id
 		if keys.Key != "" { // otherwise the responses for longer and longer prefixes would spell out a name
-			return mayUseHistory(id, keys, acl.Read)
+			return mayUseHistory(id, keys, aclrules.Read)
 		}
-		return id.Check(acl.Operator, "", acl.Read)
+		return id.Check(aclrules.Operator, "", aclrules.Read)
 	})
 	return p, m, err
 }
 
 // Plan fails unless the caller may write all keys that would change. It removes the other names that the caller may not know.
 func (p *UndoPlanner) Plan(change api.ChangeID, pace kv.Pace) (kv.Plan, error) {
-	forbidden := func(key string) bool { return !pace() || !p.id.May(acl.Key, key, acl.Write) }
-	if !p.id.MayAll(acl.Key, "", acl.Write) && p.keys.Key == "" && p.history.SweptAny(change, forbidden, pace) {
+	forbidden := func(key string) bool { return !pace() || !p.id.May(aclrules.Key, key, aclrules.Write) }
+	if !p.id.MayAll(aclrules.Key, "", aclrules.Write) && p.keys.Key == "" && p.history.SweptAny(change, forbidden, pace) {
 		return kv.Plan{}, errForeignKeys
 	}
 	plan, err := p.history.PlanUndo(change, p.keys, pace)
@@ -102,10 +103,10 @@ func (p *UndoPlanner) Plan(change api.ChangeID, pace kv.Pace) (kv.Plan, error) {
 // Run returns the run of a change, as far as the caller may know it, or nil. changed has the keys that its undo would change.
 func (p *UndoPlanner) Run(change api.ChangeID, changed kv.KeySpan, pace kv.Pace) *api.KVRun {
 	keys := p.keys
-	if mayUseHistory(p.id, keys, acl.Read) != nil { // the caller has selected no keys, and may write only some
+	if mayUseHistory(p.id, keys, aclrules.Read) != nil { // the caller has selected no keys, and may write only some
 		keys = scopeOfRuns(p.id, changed)
 	}
-	if mayUseHistory(p.id, keys, acl.Read) != nil {
+	if mayUseHistory(p.id, keys, aclrules.Read) != nil {
 		return nil
 	}
 	return p.history.RunOf(change, keys, scopeOfRuns(p.id, keys), pace)
@@ -119,7 +120,7 @@ type Forecaster interface {
 
 // Forecaster returns the forecaster for a prefix that the caller may delete.
 func (g *Guard) Forecaster(ctx context.Context, partition, prefix string, c contract.Consistency) (Forecaster, error) {
-	permit := func(id *acl.Identity) error { return id.CheckAll(acl.Key, prefix, acl.Write) }
+	permit := func(id *acl.Identity) error { return id.CheckAll(aclrules.Key, prefix, aclrules.Write) }
 	history, _, err := g.history(ctx, partition, kv.KeySpan{Key: prefix, Prefix: true}, c, permit)
 	return history, err
 }

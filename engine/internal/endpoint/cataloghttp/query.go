@@ -15,12 +15,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // queryError maps an error of package prepared to an HTTP status.
@@ -109,7 +109,7 @@ func (e *Endpoints) explainQuery(w http.ResponseWriter, r *http.Request, p *requ
 	}
 	q, err := prepared.Explain(c, p.Rest)
 	if err == nil && prepared.Alias(q) == "" && !c.SeesAllQueries() {
-		return c.ID.Denied(acl.ACL, "", acl.Write)
+		return c.ID.Denied(aclrules.ACL, "", aclrules.Write)
 	}
 	if err != nil {
 		return queryError(err)
@@ -200,9 +200,9 @@ func queryForResponse(c acl.ReadableCatalog, q *api.PreparedQuery) *api.Prepared
 	if q.Token == "" {
 		return q
 	}
-	if q.Token = authz.HiddenSecret; c.ID.May(acl.ACL, "", acl.Write) {
+	if q.Token = acl.HiddenSecret; c.ID.May(aclrules.ACL, "", aclrules.Write) {
 		stored, _ := c.All.Object(kv.Queries, q.ID)
-		q.Token = cmp.Or(acl.ReadableSecret(c.All, &stored), authz.HiddenSecret)
+		q.Token = cmp.Or(acl.ReadableSecret(c.All, &stored), acl.HiddenSecret)
 	}
 	return q
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 const (
@@ -38,7 +39,7 @@ func (e *Endpoints) Lock(w http.ResponseWriter, r *http.Request, p *request.Para
 	}
 	var best *api.LockExplanation
 	for _, key := range keys {
-		if request.Denied(e.guard.Check(ctx, acl.Key, key, acl.Read)) {
+		if request.Denied(e.guard.Check(ctx, aclrules.Key, key, aclrules.Read)) {
 			continue
 		}
 		one, err := e.explainLock(ctx, p, key)
@@ -57,7 +58,7 @@ func (e *Endpoints) Lock(w http.ResponseWriter, r *http.Request, p *request.Para
 
 // denial returns the error for a key that the caller was not permitted to read.
 func (e *Endpoints) denial(ctx context.Context, key string) error {
-	if err := e.guard.Check(ctx, acl.Key, key, acl.Read); err != nil {
+	if err := e.guard.Check(ctx, aclrules.Key, key, aclrules.Read); err != nil {
 		return err
 	}
 	return acl.ErrDenied // the token has changed meanwhile

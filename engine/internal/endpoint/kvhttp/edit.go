@@ -7,10 +7,10 @@ import (
 	"net/http"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // maxEditsBody fits the largest value in base64.
@@ -26,7 +26,7 @@ func (e *Endpoints) Edit(w http.ResponseWriter, r *http.Request, p *request.Para
 	if err != nil {
 		return err
 	}
-	if err := e.guard.Check(r.Context(), acl.Operator, "", acl.Read); err != nil { // before the body costs memory
+	if err := e.guard.Check(r.Context(), aclrules.Operator, "", aclrules.Read); err != nil { // before the body costs memory
 		return err
 	}
 	cmd, err := e.readEdits(w, r, selected)

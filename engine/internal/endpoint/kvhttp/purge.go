@@ -9,11 +9,11 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // purge serves DELETE /v1/kv-history/<key>.
@@ -33,7 +33,7 @@ func (e *Endpoints) purge(w http.ResponseWriter, r *http.Request, p *request.Par
 	}
 	if out.Changes == 0 && out.Untouched != nil { // the gap of a mistaken purge would prevent restores
 		authz.AuditDetail(ctx, "skipped", "true")
-		err = e.guard.Check(ctx, acl.Operator, "", acl.Write)
+		err = e.guard.Check(ctx, aclrules.Operator, "", aclrules.Write)
 	} else {
 		err = request.ResultError(e.guard.Apply(ctx, p.Partition, cmd))
 	}

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // A list of sessions is built in two steps, each once per version of the sessions, and each from its own previous version:
@@ -71,7 +72,7 @@ func (e *Endpoints) listSessions(w http.ResponseWriter, r *http.Request, p *requ
 	if version == 0 { // the sessions are a copy for this request
 		cache = nil
 	}
-	ctx, responseKey := r.Context(), memo.Key("sessions", key, id.Fingerprint(acl.Session))
+	ctx, responseKey := r.Context(), memo.Key("sessions", key, id.Fingerprint(aclrules.Session))
 	response, err := memo.Get(ctx, cache, responseKey, version, func(ctx context.Context, previous sessionResponse) (sessionResponse, int, error) {
 		elements, err := memo.Get(ctx, cache, key, version, func(ctx context.Context, previous sessionElements) (sessionElements, int, error) {
 			return nextSessionElements(cpugate.Begin(ctx), previous, all, node)
@@ -133,7 +134,7 @@ func nextSessionElements(work *cpugate.Work, previous sessionElements, all kv.Se
 func (s sessionResponse) next(work *cpugate.Work, elements sessionElements, id *acl.Identity) (sessionResponse, int, error) {
 	defer work.Done()
 	visible, err := sorted.DeriveKeyed(s.visible, elements, func(key string, one *listedSession) (*[]byte, error) {
-		if err := work.Spend(lists.RowCost); err != nil || !id.May(acl.Session, one.row.Node(), acl.Read) {
+		if err := work.Spend(lists.RowCost); err != nil || !id.May(aclrules.Session, one.row.Node(), aclrules.Read) {
 			return nil, err
 		}
 		return one.encode(work, key)

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
@@ -82,7 +83,7 @@ func (l *listRequest) share() error {
 	}
 	s, body, err := l.build(v, &l.query)
 	if errors.Is(err, errUnshared) && !whole {
-		if refusal, ok := errors.AsType[*admission.Refusal](err); ok {
+		if refusal, ok := errors.AsType[*budget.Refusal](err); ok {
 			return refusal
 		}
 		return errPageTooLarge

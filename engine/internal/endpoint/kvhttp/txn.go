@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
@@ -166,7 +167,7 @@ func (e *Endpoints) servicesOfChecks(ctx context.Context, p *request.Params) fun
 		if err != nil {
 			return // the transaction has succeeded, and the client must learn that
 		}
-		if s, ok := view.All.ServiceOf(c.Node, c.ServiceID); ok && view.ID.May(acl.Service, s.Service, acl.Read) {
+		if s, ok := view.All.ServiceOf(c.Node, c.ServiceID); ok && view.ID.May(aclrules.Service, s.Service, aclrules.Read) {
 			c.ServiceName, c.ServiceTags = s.Service, s.Tags
 		}
 	}

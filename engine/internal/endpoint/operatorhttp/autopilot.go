@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 func serfStatus(m *contract.Member) string {
@@ -123,24 +124,24 @@ type Autopilot struct {
 // Settings returns the fields that are cluster settings, by name.
 func (a Autopilot) Settings() map[string]string {
 	return map[string]string{
-		kv.SettingCleanupDeadServers: strconv.FormatBool(a.CleanupDeadServers), kv.SettingStabilizationTime: a.ServerStabilizationTime.String(),
-		kv.SettingLastContactThreshold: a.LastContactThreshold.String(), kv.SettingMaxTrailingLogs: strconv.FormatUint(a.MaxTrailingLogs, 10),
+		settings.CleanupDeadServers: strconv.FormatBool(a.CleanupDeadServers), settings.StabilizationTime: a.ServerStabilizationTime.String(),
+		settings.LastContactThreshold: a.LastContactThreshold.String(), settings.MaxTrailingLogs: strconv.FormatUint(a.MaxTrailingLogs, 10),
 	}
 }
 
 // with applies the settings that the cluster has set.
 func (a Autopilot) with(s *api.Settings) Autopilot {
-	if slices.Contains(s.Set, kv.SettingCleanupDeadServers) {
-		a.CleanupDeadServers = s.Settings[kv.SettingCleanupDeadServers] == "true"
+	if slices.Contains(s.Set, settings.CleanupDeadServers) {
+		a.CleanupDeadServers = s.Settings[settings.CleanupDeadServers] == "true"
 	}
-	if slices.Contains(s.Set, kv.SettingStabilizationTime) {
-		a.ServerStabilizationTime, _ = time.ParseDuration(s.Settings[kv.SettingStabilizationTime]) // validated when it was set, like those below
+	if slices.Contains(s.Set, settings.StabilizationTime) {
+		a.ServerStabilizationTime, _ = time.ParseDuration(s.Settings[settings.StabilizationTime]) // validated when it was set, like those below
 	}
-	if slices.Contains(s.Set, kv.SettingLastContactThreshold) {
-		a.LastContactThreshold, _ = time.ParseDuration(s.Settings[kv.SettingLastContactThreshold])
+	if slices.Contains(s.Set, settings.LastContactThreshold) {
+		a.LastContactThreshold, _ = time.ParseDuration(s.Settings[settings.LastContactThreshold])
 	}
-	if slices.Contains(s.Set, kv.SettingMaxTrailingLogs) {
-		a.MaxTrailingLogs, _ = strconv.ParseUint(s.Settings[kv.SettingMaxTrailingLogs], 10, 64)
+	if slices.Contains(s.Set, settings.MaxTrailingLogs) {
+		a.MaxTrailingLogs, _ = strconv.ParseUint(s.Settings[settings.MaxTrailingLogs], 10, 64)
 	}
 	return a
 }
@@ -211,8 +212,8 @@ func (e *Endpoints) AutopilotConfiguration(w http.ResponseWriter, r *http.Reques
 	if _, _, err := e.guard.Catalog(r.Context(), "default", consistency); err != nil && r.Method != http.MethodGet && !errors.Is(err, contract.ErrRefused) {
 		return err // only a write fails: without a leader, a read returns this server's local settings
 	}
-	settings := e.cfg.Backend.Settings()
-	current, index := e.cfg.Autopilot.with(&settings), max(settings.Index, 1)
+	stored := e.cfg.Backend.Settings()
+	current, index := e.cfg.Autopilot.with(&stored), max(stored.Index, 1)
 	if r.Method == http.MethodGet {
 		return request.WriteJSON(w, current.configuration(index), p.Pretty)
 	}
@@ -229,7 +230,7 @@ func (e *Endpoints) AutopilotConfiguration(w http.ResponseWriter, r *http.Reques
 		if expected != index {
 			return request.WriteJSON(w, false, p.Pretty)
 		}
-		cmd.Flags, cmd.Index = kv.IfUnchanged, settings.Index
+		cmd.Flags, cmd.Index = kv.IfUnchanged, stored.Index
 	}
 	wanted, err := e.cfg.Autopilot.parse(body)
 	if err != nil {
@@ -240,7 +241,7 @@ func (e *Endpoints) AutopilotConfiguration(w http.ResponseWriter, r *http.Reques
 	}
 	before := current.Settings()
 	for name, value := range wanted.Settings() {
-		if (name == kv.SettingLastContactThreshold || name == kv.SettingMaxTrailingLogs) && value == before[name] {
+		if (name == settings.LastContactThreshold || name == settings.MaxTrailingLogs) && value == before[name] {
 			continue // it keeps following each server's timing
 		}
 		if _, err := kv.ParseSetting(name, value); err != nil {

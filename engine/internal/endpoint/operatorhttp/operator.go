@@ -136,7 +136,7 @@ func (e *Endpoints) Settings(w http.ResponseWriter, r *http.Request, p *request.
 	}
 	if err := request.DecodeStrictly(body, &change); err != nil {
 		return request.BadRequest(`cannot parse the request body: %v: send {"settings": {"%s": "100ms"}}, with null for the default`,
-			err, kv.SettingUnhealthyOpThreshold)
+			err, settings.UnhealthyOpThreshold)
 	}
 	if err := e.guard.RefuseSecretNames(r.Context(), change.Settings, e.cfg.Backend.Settings().Settings); err != nil {
 		return err

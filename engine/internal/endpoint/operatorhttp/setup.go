@@ -9,15 +9,15 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // Setup serves /v1/operator/setup.
 func (e *Endpoints) Setup(w http.ResponseWriter, r *http.Request, p *request.Params) error {
 	if r.Method != http.MethodGet {
-		if err := e.guard.Check(r.Context(), acl.ACL, "", acl.Write); err != nil {
+		if err := e.guard.Check(r.Context(), aclrules.ACL, "", aclrules.Write); err != nil {
 			return err
 		}
 	}

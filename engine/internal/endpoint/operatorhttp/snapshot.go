@@ -11,10 +11,10 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // Archive is a snapshot in memory that can be written once while the node keeps serving. The caller must close it.
@@ -64,7 +64,7 @@ func (e *Endpoints) Snapshot(w http.ResponseWriter, r *http.Request, p *request.
 		return err
 	}
 	defer func() { _ = a.Close() }()
-	if err := e.guard.Check(r.Context(), acl.ACL, "", acl.Write); err != nil { // the node may have caught up since the request was admitted
+	if err := e.guard.Check(r.Context(), aclrules.ACL, "", aclrules.Write); err != nil { // the node may have caught up since the request was admitted
 		return err
 	}
 	request.WriteMeta(w.Header(), meta.Index, meta, c)

@@ -12,7 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // RefuseLinkLocalHeader is "true" in a ready server's response to /_status/ready if the setting checks.refuse_link_local is
@@ -37,7 +37,7 @@ func (e *Endpoints) Ready(w http.ResponseWriter, _ *http.Request, _ *request.Par
 	if err != nil {
 		return fmt.Errorf("%w: %w", contract.ErrNotReady, err)
 	}
-	if e.cfg.Backend.Settings().Settings[kv.SettingRefuseLinkLocal] == "true" {
+	if e.cfg.Backend.Settings().Settings[settings.RefuseLinkLocal] == "true" {
 		w.Header().Set(RefuseLinkLocalHeader, "true")
 	}
 	w.Header()["Content-Type"] = request.TextType

@@ -8,8 +8,8 @@ import (
 	"strconv"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // maxSized is the number of the largest prefixes whose size a report considers.
@@ -51,13 +51,13 @@ func (e *Endpoints) nodeUsage(r *http.Request) (usage api.NodeUsage, top int, er
 	if err != nil {
 		return usage, 0, err
 	}
-	if err := id.Check(acl.Operator, "", acl.Read); err != nil { // ACLs may have been enabled since the route's check
+	if err := id.Check(aclrules.Operator, "", aclrules.Read); err != nil { // ACLs may have been enabled since the route's check
 		return usage, 0, err
 	}
 	// During the setup and during a migration, the keys may be present before the ACLs that protect them.
 	closed := e.guard.Setup.SetupPending() || e.guard.AdmitDuringMigration(r.Context(), 0) != nil
 	sizes := e.cfg.Backend.PrefixSizes(maxSized)
-	usage = e.node.Usage.Report(top, sizes, func(prefix string) bool { return !closed && id.May(acl.Key, prefix, acl.Read) })
+	usage = e.node.Usage.Report(top, sizes, func(prefix string) bool { return !closed && id.May(aclrules.Key, prefix, aclrules.Read) })
 	usage.Node = e.node.Name()
 	return usage, top, nil
 }

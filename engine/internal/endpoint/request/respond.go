@@ -17,7 +17,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -43,7 +42,7 @@ type statusError struct {
 	status int
 	text   string
 	// refusal, unless it is nil, names the limit in the log and the status.
-	refusal *admission.Refusal
+	refusal *budget.Refusal
 }
 
 func (e *statusError) Error() string { return e.text }
@@ -52,10 +51,10 @@ func (e *statusError) Error() string { return e.text }
 func Error(status int, text string) error { return &statusError{status: status, text: text} }
 
 // Limited returns an error with status 429 for a fixed limit of a route. why and next must name neither a client nor a key.
-func Limited(limit admission.Limit, why, next string) error {
+func Limited(limit budget.Limit, why, next string) error {
 	return &statusError{
 		status: http.StatusTooManyRequests, text: why + ": " + next,
-		refusal: &admission.Refusal{Limit: limit, Severity: budget.Policy, Why: why, Next: strings.ToUpper(next[:1]) + next[1:]},
+		refusal: &budget.Refusal{Limit: limit, Severity: budget.Policy, Why: why, Next: strings.ToUpper(next[:1]) + next[1:]},
 	}
 }
 
@@ -76,7 +75,7 @@ func Fail(w http.ResponseWriter, status int, text string) {
 	_, _ = w.Write([]byte(text)) // fails only if the client disconnected
 }
 
-var busy = &admission.Refusal{
+var busy = &budget.Refusal{
 	Limit: "leader_queue", Why: "the queue of requests for the leader was full",
 	Next: "Send fewer concurrent writes and consistent transactions, and check the leader's disks",
 }
@@ -84,7 +83,7 @@ var busy = &admission.Refusal{
 // WriteError writes the response for an error, with a status that depends on its class.
 func (n *Node) WriteError(w http.ResponseWriter, err error) {
 	var se *statusError
-	var limited *admission.Refusal
+	var limited *budget.Refusal
 	switch {
 	case Denied(err):
 		Fail(w, http.StatusForbidden, err.Error())
@@ -102,7 +101,7 @@ func (n *Node) WriteError(w http.ResponseWriter, err error) {
 		if errors.Is(err, contract.ErrSetupPending) {
 			w.Header()[api.SetupHeader] = Yes
 		}
-		if errors.Is(err, importer.ErrPending) {
+		if errors.Is(err, contract.ErrMigrationPending) {
 			w.Header()[migrateproto.Header] = Yes
 		}
 		Fail(w, http.StatusServiceUnavailable, err.Error())

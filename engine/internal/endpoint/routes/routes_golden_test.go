@@ -28,6 +28,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 )
 
@@ -156,14 +157,14 @@ func clientNodeDecisions(r *http.Request) string {
 func admissionDecisions(t *testing.T, newRequest func() *http.Request) (decisions string) {
 	synctest.Test(t, func(*testing.T) {
 		paced := false
-		limited := func(rate admission.Rate, excess *admission.Refusal) bool {
+		limited := func(rate admission.Rate, excess *budget.Refusal) bool {
 			c := admission.NewController(admission.Limits{Read: rate, Write: rate}.WithDefaults(), time.Second, hclog.NewNullLogger())
 			conn := &admission.Conn{Controller: c}
 			conn.Admit(excess, c.NewSpareConns(1))
 			next := http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
 				paced = strings.Contains(fmt.Sprintf("%T", r.Body), "paced")
 			})
-			h := c.Handler(next, Traits, func(*http.Request, bool) (admission.Client, bool) { return admission.Client{}, false })
+			h := c.Handler(next, Traits, func(*http.Request, bool) (budget.Client, bool) { return budget.Client{}, false })
 			w, ctx := httptest.NewRecorder(), admission.WithConn(t.Context(), conn)
 			h.ServeHTTP(httptest.NewRecorder(), newRequest().WithContext(ctx))
 			h.ServeHTTP(w, newRequest().WithContext(ctx))
@@ -176,7 +177,7 @@ func admissionDecisions(t *testing.T, newRequest func() *http.Request) (decision
 		if limited(admission.Rate{PerClient: 1}, nil) {
 			limits = append(limits, "client")
 		}
-		if limited(admission.Rate{}, &admission.Refusal{Limit: admission.MaxConnsPerClient}) {
+		if limited(admission.Rate{}, &budget.Refusal{Limit: admission.MaxConnsPerClient}) {
 			limits = append(limits, "conns")
 		}
 		decisions = fmt.Sprintf("limits=%s paced=%t", strings.Join(limits, "+"), paced)

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checksum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
@@ -56,7 +57,7 @@ func (bs *Backups) ReadNewest(ctx context.Context, req api.BackupRestore, read f
 				return done, nil
 			}
 		}
-		if errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrForeign) || errors.Is(err, backupcrypt.ErrDamaged) {
+		if errors.Is(err, checksum.ErrDamaged) || errors.Is(err, backup.ErrForeign) || errors.Is(err, backupcrypt.ErrDamaged) {
 			bs.opts.Logger.Warn("skipping a corrupt backup", "name", file.Name, "error", err)
 			done.Skipped = append(done.Skipped, api.SkippedBackup{Name: file.Name, Error: err.Error()})
 			continue

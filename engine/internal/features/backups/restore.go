@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checksum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
@@ -69,7 +70,7 @@ func (bs *Backups) run(ctx context.Context, r io.Reader, restore *restore) error
 		}
 		return l.add(ctx, encoded)
 	}})
-	if errors.Is(err, backup.ErrDamaged) || errors.Is(err, backup.ErrForeign) || errors.Is(err, backup.ErrVersion) {
+	if errors.Is(err, checksum.ErrDamaged) || errors.Is(err, backup.ErrForeign) || errors.Is(err, backup.ErrVersion) {
 		err = fmt.Errorf("%w: %w", contract.ErrBadArchive, err)
 	}
 	for _, l := range restore.loads {

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 const retryInterval = time.Second
@@ -49,8 +50,8 @@ func convert(ctx context.Context, state *kv.StateMachine, l feature.Leader, log 
 	for name := range change {
 		log.Info("stored a setting of an older cluster", "name", name, "value", now.Value(name))
 	}
-	if change[kv.SettingEnforceAgentTokens] != nil && !now.Enabled(kv.SettingEnforceAgentTokens) {
-		log.Warn("any node can register any service: give every service a token, and set " + kv.SettingEnforceAgentTokens + " to true")
+	if change[settings.EnforceAgentTokens] != nil && !now.Enabled(settings.EnforceAgentTokens) {
+		log.Warn("any node can register any service: give every service a token, and set " + settings.EnforceAgentTokens + " to true")
 	}
 	return true
 }

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/authority"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -203,7 +204,7 @@ func (a *Authority) admitsAnonymous(ctx context.Context) bool {
 	if err != nil {
 		return false // such a request fails too
 	}
-	return id.MaySome(acl.Node, acl.Write) || id.MaySome(acl.Enroll, acl.Write)
+	return id.MaySome(aclrules.Node, aclrules.Write) || id.MaySome(aclrules.Enroll, aclrules.Write)
 }
 
 // noteOpen records whether a certificate needs no credential.

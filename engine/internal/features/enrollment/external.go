@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 )
 
@@ -26,7 +27,7 @@ type externalIssuer interface {
 // id is nil if ACLs are disabled.
 func (c Cluster) authorizeLikeConsul(id *acl.Identity, req enrollproto.Request) (accessor string, _ error) {
 	if id != nil {
-		if err := id.Check(acl.Node, req.Node, acl.Write); err != nil && !id.May(acl.Enroll, req.Node, acl.Write) {
+		if err := id.Check(aclrules.Node, req.Node, aclrules.Write); err != nil && !id.May(aclrules.Enroll, req.Node, aclrules.Write) {
 			return "", &enrollproto.Refusal{Why: err.Error(), Next: fmt.Sprintf("Set acl.tokens.agent to a token with the node identity %q.", req.Node)}
 		}
 		if accessor = id.Accessor; accessor != acl.AnonymousID {

@@ -32,6 +32,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/catalog"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/authority"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nodename"
@@ -267,7 +268,7 @@ func (s *Service) authorize(ctx context.Context, req enrollproto.Request, cluste
 	case id.Accessor == acl.AnonymousID:
 		return "", &enrollproto.Refusal{Why: "the anonymous token cannot enroll nodes", Next: newToken}
 	}
-	if err := id.Check(acl.Enroll, req.Node, acl.Write); err != nil {
+	if err := id.Check(aclrules.Enroll, req.Node, aclrules.Write); err != nil {
 		return "", &enrollproto.Refusal{Why: err.Error(), Next: `Add enroll_prefix "PREFIX" { policy = "write" } to a policy of the token, with a prefix of the node's name.`}
 	}
 	return id.Accessor, nil

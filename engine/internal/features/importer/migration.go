@@ -26,17 +26,14 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 var (
-	// ErrPending is the error for clients while a migration is in progress.
-	ErrPending = contract.ErrMigrationPending
-
 	errSuperseded = fmt.Errorf("%w: another process has started, resumed or finished the migration", contract.ErrRefused)
 )
 
 const (
-	recordName = migrateproto.Record
 	// confirmTimeout is how long a client's request waits to learn whether the migration has just completed.
 	confirmTimeout = 250 * time.Millisecond
 )
@@ -105,8 +102,8 @@ func (mig *Migration) admitRead(q kv.Query) error {
 
 // Err returns ErrPending while the local state has a migration in progress. It does not block.
 func (mig *Migration) Err() error {
-	if _, pending := mig.replica.State().Catalog().Object(kv.ACL, recordName); pending {
-		return ErrPending
+	if _, pending := mig.replica.State().Catalog().Object(kv.ACL, migrateproto.Record); pending {
+		return contract.ErrMigrationPending
 	}
 	return nil
 }
@@ -136,7 +133,7 @@ func (mig *Migration) Problem() *api.Problem {
 }
 
 func (mig *Migration) pending(c kv.Catalog) *migrateproto.Pending {
-	o, ok := c.Object(kv.ACL, recordName)
+	o, ok := c.Object(kv.ACL, migrateproto.Record)
 	if !ok {
 		return nil
 	}
@@ -160,13 +157,13 @@ func (mig *Migration) State(ctx context.Context) (migrateproto.State, error) {
 	if err != nil {
 		return migrateproto.State{}, err
 	}
-	settings := m.Settings()
+	stored := m.Settings()
 	s := migrateproto.State{
 		ClusterID: mig.opts.ClusterID, Datacenter: mig.opts.Datacenter, OtherPartitions: mig.opts.OtherPartitions, Level: m.Level(), Pending: mig.pending(m.Catalog()),
 		Index: max(m.Index(), catalogIndex(m)), KeyIndex: m.Read(kv.Query{Kind: kv.QueryGet}).Index, Data: *mig.opts.Usage(),
-		Secrets: settings.Set[kv.SettingSecretStorage], Move: mig.moveIn(m.Catalog()),
+		Secrets: stored.Set[settings.SecretStorage], Move: mig.moveIn(m.Catalog()),
 		Enforces: migrateproto.Enforcement{
-			ExactRules: true, AgentTokens: settings.Enabled(kv.SettingEnforceAgentTokens), KeyListPolicy: settings.Enabled(kv.SettingKeyListPolicy),
+			ExactRules: true, AgentTokens: stored.Enabled(settings.EnforceAgentTokens), KeyListPolicy: stored.Enabled(settings.KeyListPolicy),
 		},
 	}
 	for _, p := range mig.opts.Prefixes(0) {
@@ -188,7 +185,7 @@ func (mig *Migration) current(ctx context.Context, run uint64) (*kv.StateMachine
 	if err != nil {
 		return nil, nil, err
 	}
-	o, _ := m.Catalog().Object(kv.ACL, recordName)
+	o, _ := m.Catalog().Object(kv.ACL, migrateproto.Record)
 	if o.ModifyIndex != run {
 		return nil, nil, errSuperseded
 	}
@@ -240,14 +237,14 @@ func (mig *Migration) store(ctx context.Context, r record, index uint64) (*kv.Ob
 	if err != nil {
 		return nil, err
 	}
-	if err := mig.fenced(ctx, kv.ACL.SetIf(&kv.Object{Name: recordName, JSON: text}, index)); err != nil {
+	if err := mig.fenced(ctx, kv.ACL.SetIf(&kv.Object{Name: migrateproto.Record, JSON: text}, index)); err != nil {
 		return nil, err
 	}
 	m, err := mig.state(ctx)
 	if err != nil {
 		return nil, err
 	}
-	o, _ := m.Catalog().Object(kv.ACL, recordName)
+	o, _ := m.Catalog().Object(kv.ACL, migrateproto.Record)
 	if string(o.JSON) != string(text) {
 		return nil, errSuperseded
 	}
@@ -288,7 +285,7 @@ func (mig *Migration) open(ctx context.Context, c migrateproto.Complete, with ..
 	if err := mig.advance(ctx, kv.AdvanceQueries(c.Index)); err != nil {
 		return err
 	}
-	ops := append([]kv.TxnOp{fence(o), kv.ACL.Delete(recordName)}, with...)
+	ops := append([]kv.TxnOp{fence(o), kv.ACL.Delete(migrateproto.Record)}, with...)
 	if c.Receipt != nil {
 		text, err := json.Marshal(c.Receipt)
 		if err != nil {
@@ -308,7 +305,7 @@ func (mig *Migration) advance(ctx context.Context, cmd kv.Command) error {
 }
 
 // fence returns an operation that changes nothing, and fails unless the record is unchanged since it was read as o.
-func fence(o *kv.Object) kv.TxnOp { return unchanged(recordName, o) }
+func fence(o *kv.Object) kv.TxnOp { return unchanged(migrateproto.Record, o) }
 
 // unchanged is like fence, for the row with any name.
 func unchanged(name string, o *kv.Object) kv.TxnOp {

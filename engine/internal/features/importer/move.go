@@ -21,7 +21,7 @@ import (
 )
 
 // errReturning is an ErrPending, so that client nodes hold the write for Consul.
-var errReturning = fmt.Errorf("the fleet is switching back to Consul: %w", ErrPending)
+var errReturning = fmt.Errorf("the fleet is switching back to Consul: %w", contract.ErrMigrationPending)
 
 func errMoving(phase migrateproto.Phase) error {
 	return fmt.Errorf("%w: a move from Consul is in the phase %q: run holdfast migrate -status", contract.ErrRefused, phase)
@@ -133,7 +133,7 @@ func (mig *Migration) Step(ctx context.Context, step migrateproto.Step) (migrate
 		return migrateproto.Move{}, err
 	}
 	catalog := m.Catalog()
-	pending, closed := catalog.Object(kv.ACL, recordName)
+	pending, closed := catalog.Object(kv.ACL, migrateproto.Record)
 	stored, _ := catalog.Object(kv.ACL, migrateproto.MoveRecord)
 	next, err := afterStep(mig.moveIn(catalog), closed, &step, time.Now())
 	if err != nil {
@@ -145,7 +145,7 @@ func (mig *Migration) Step(ctx context.Context, step migrateproto.Step) (migrate
 		err = mig.open(ctx, *step.Complete, set)
 	case !closed && next.Phase == migrateproto.Preparing:
 		text, _ := json.Marshal(record{Source: next.Source, Started: next.Since}) // as in setMove
-		err = mig.fenced(ctx, set, kv.ACL.SetIf(&kv.Object{Name: recordName, JSON: text}, 0))
+		err = mig.fenced(ctx, set, kv.ACL.SetIf(&kv.Object{Name: migrateproto.Record, JSON: text}, 0))
 	default:
 		err = mig.fenced(ctx, append([]kv.TxnOp{set, fence(&pending)}, extendReceipt(catalog, step.Received)...)...)
 	}

@@ -142,8 +142,8 @@ func (e *encoder) put(ctx context.Context, o *migrateproto.Object) ([]kv.TxnOp, 
 		ops = slices.Insert(ops, 0, old)
 	}
 	// ACL bootstrap must stay closed if a copied management token is deleted later.
-	if _, closed := e.state.Object(kv.ACL, acl.BootstrapName); !closed && (o.Token != nil && acl.HasManagement(o.Token.Policies) || o.Role != nil && acl.HasManagement(o.Role.Policies)) {
-		ops = append(ops, kv.ACL.Set(&kv.Object{Name: acl.BootstrapName, JSON: []byte("{}")}))
+	if _, closed := e.state.Object(kv.ACL, kv.BootstrapName); !closed && (o.Token != nil && acl.HasManagement(o.Token.Policies) || o.Role != nil && acl.HasManagement(o.Role.Policies)) {
+		ops = append(ops, kv.ACL.Set(&kv.Object{Name: kv.BootstrapName, JSON: []byte("{}")}))
 	}
 	if _, err := kv.ChangeObjects(ops...); err != nil {
 		return nil, err

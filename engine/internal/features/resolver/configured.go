@@ -72,7 +72,7 @@ func (a *Resolver) OnlyConfigured(state kv.Catalog) bool {
 	}
 	hash := acl.HashSecret(config.InitialManagementToken)
 	for o := range state.AllObjects(kv.ACL, "") {
-		initial := o.Name == initialPrefix+hash || o.Name == acl.BootstrapName || o.Alias == hash
+		initial := o.Name == initialPrefix+hash || o.Name == kv.BootstrapName || o.Alias == hash
 		if !initial || config.InitialManagementToken == "" || o.ModifyIndex != o.CreateIndex {
 			return false
 		}
@@ -139,7 +139,7 @@ func (a *Resolver) createInitialToken(ctx context.Context) error {
 	hash, empty := acl.HashSecret(a.opts.Config.InitialManagementToken), []byte("{}")
 	ops := []kv.TxnOp{
 		kv.ACL.SetIf(&kv.Object{Name: initialPrefix + hash, JSON: empty}, 0), // of several servers, one succeeds
-		kv.ACL.Set(&kv.Object{Name: acl.BootstrapName, JSON: empty}),
+		kv.ACL.Set(&kv.Object{Name: kv.BootstrapName, JSON: empty}),
 	}
 	token := api.ACLToken{
 		AccessorID: uuid.NewV4().String(), Description: "Initial Management Token", CreateTime: time.Now().UTC(),

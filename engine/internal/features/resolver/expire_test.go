@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // flakyLeader fails its first proposal, and applies the others.
@@ -46,7 +47,7 @@ func (l *flakyLeader) Propose(_ context.Context, cmds ...kv.Command) error {
 // stateWith returns the state of a cluster with ACLs and tokens.
 func stateWith(t *testing.T, tokens []api.ACLToken) *kv.StateMachine {
 	t.Helper()
-	cmds := []kv.Command{{Op: kv.OpLevel, Index: kv.LatestLevel()}, {Op: kv.OpSettings, Settings: map[string]*string{kv.SettingACL: new("true")}}}
+	cmds := []kv.Command{{Op: kv.OpLevel, Index: kv.LatestLevel()}, {Op: kv.OpSettings, Settings: map[string]*string{settings.ACL: new("true")}}}
 	for i, token := range tokens {
 		text, err := json.Marshal(token)
 		if err != nil {

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // A node proves its name with its certificate. That is enough to write its node entry and its own checks. It is also
@@ -45,7 +46,7 @@ func (a *Resolver) AuthorizeNode(ctx context.Context, node, secret string, catal
 	id, err := a.Who(ctx, secret)
 	for _, p := range needed {
 		if err == nil {
-			err = id.Check(p.resource, p.name, acl.Write)
+			err = id.Check(p.resource, p.name, aclrules.Write)
 		}
 		if err != nil {
 			if acl.Refused(err) && node != a.opts.Node { // a server reports its own refusals separately
@@ -59,7 +60,7 @@ func (a *Resolver) AuthorizeNode(ctx context.Context, node, secret string, catal
 
 // A permission is write access to a service or a node.
 type permission struct {
-	resource acl.Resource
+	resource aclrules.Resource
 	name     string
 }
 
@@ -75,7 +76,7 @@ func permissionsFor(catalog kv.Catalog, ops []kv.TxnOp, presented bool) (needed 
 		}
 		about := ops[i].About()
 		if s, ok := about.Next.(api.NodeService); ok {
-			written[about.ID], needed = s.Service, append(needed, permission{acl.Service, s.Service})
+			written[about.ID], needed = s.Service, append(needed, permission{aclrules.Service, s.Service})
 		}
 		if about.Table != kv.VerbSetCheck {
 			continue
@@ -84,7 +85,7 @@ func permissionsFor(catalog kv.Catalog, ops []kv.TxnOp, presented bool) (needed 
 		next, sets := about.Next.(api.HealthCheck)
 		stays := exists && sets && localstate.SameID(was.ServiceID, next.ServiceID)
 		if exists && !stays && was.ServiceID != "" && was.Status != api.HealthPassing { // the service loses a failing check
-			needed = append(needed, permission{acl.Service, was.ServiceName})
+			needed = append(needed, permission{aclrules.Service, was.ServiceName})
 		}
 		switch {
 		case !sets, stays && degrades(was.Status, next.Status):
@@ -94,9 +95,9 @@ func permissionsFor(catalog kv.Catalog, ops []kv.TxnOp, presented bool) (needed 
 			if name == "" {
 				return nil, errNoService
 			}
-			needed = append(needed, permission{acl.Service, name})
+			needed = append(needed, permission{aclrules.Service, name})
 		case presented:
-			needed = append(needed, permission{acl.Node, next.Node})
+			needed = append(needed, permission{aclrules.Node, next.Node})
 		}
 	}
 	return needed, nil

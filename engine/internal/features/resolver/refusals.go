@@ -10,8 +10,8 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
@@ -59,7 +59,7 @@ func (r *refusals) recent() (all []api.Subject) {
 	maps.DeleteFunc(r.mu.last, func(_ refusal, w refusedWrite) bool { return time.Since(w.at) > refusalTime })
 	for k, w := range r.mu.last {
 		s := api.Subject{Type: api.SubjectNode, Name: k.name, Detail: fmt.Sprintf("%v on %s: %v", k.permission, k.node, w.err)}
-		if k.resource == acl.Service {
+		if k.resource == aclrules.Service {
 			s.Type, s.Node = api.SubjectService, k.node
 		}
 		all = append(all, s)

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
@@ -66,7 +67,7 @@ type Resolver struct {
 type accessMode struct{ on, allows bool }
 
 func modeOf(set map[string]string) accessMode {
-	return accessMode{on: set[kv.SettingACL] == "true", allows: set[kv.SettingACLDefault] != "deny"}
+	return accessMode{on: set[settings.ACL] == "true", allows: set[settings.ACLDefault] != "deny"}
 }
 
 // New returns the resolver for the replica of the default partition. The caller must install its Hooks.

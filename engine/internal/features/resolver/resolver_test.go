@@ -8,6 +8,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 type startingReplica struct {
@@ -42,7 +43,7 @@ func TestAccessOfLateNode(t *testing.T) {
 	} {
 		p := startingReplica{state: kv.New(), status: feature.Status{CaughtUp: tc.caughtUp, Pending: kv.Effect{ChangesACLs: tc.changes, EnablesACLs: tc.enables}}}
 		_, err := p.state.Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpLevel, Index: kv.LatestLevel()},
-			kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingACL: &tc.enabled}}))
+			kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.ACL: &tc.enabled}}))
 		if err != nil {
 			t.Fatal(err)
 		}

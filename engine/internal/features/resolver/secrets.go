@@ -14,12 +14,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // eraseInterval is the time between rounds, each of which erases all stored secrets if the setting requires it.
 const eraseInterval = 10 * time.Second
 
-// eraseSecrets erases stored secrets while kv.SettingSecretStorage is explicitly "hashed", for one term. That includes
+// eraseSecrets erases stored secrets while settings.SecretStorage is explicitly "hashed", for one term. That includes
 // those that a restore brings back. While the setting has no value, it only counts them.
 func (a *Resolver) eraseSecrets(ctx context.Context, l feature.Leader) {
 	var scanned [3]uint64 // the indexes of the settings and of both tables in the last complete round
@@ -36,12 +37,12 @@ func (a *Resolver) eraseSecrets(ctx context.Context, l feature.Leader) {
 		}
 		cmds := erasures(state)
 		a.storedSecrets.Store(int64(len(cmds)))
-		if len(cmds) > 0 && state.Settings().Set[kv.SettingSecretStorage] == kv.SecretsHashed {
+		if len(cmds) > 0 && state.Settings().Set[settings.SecretStorage] == settings.SecretsHashed {
 			if err := feature.ProposeAll(cmds, func(batch ...kv.Command) error { return l.Propose(ctx, batch...) }); err != nil {
 				a.opts.Logger.Debug("could not erase the stored secrets; retrying", "secrets", len(cmds), "error", err)
 				continue
 			}
-			a.opts.Logger.Named("audit").Info("stored secrets erased", "by", "the setting "+kv.SettingSecretStorage, "secrets", len(cmds))
+			a.opts.Logger.Named("audit").Info("stored secrets erased", "by", "the setting "+settings.SecretStorage, "secrets", len(cmds))
 		}
 		scanned = indexes
 	}
@@ -78,16 +79,16 @@ func erasures(state kv.Catalog) (cmds []kv.Command) {
 // SecretsProblem reports that the data contains secrets, or returns nil. It is accurate on the leader only.
 func (a *Resolver) SecretsProblem() *api.Problem {
 	const exposure = "data disks, snapshots and backups contain them"
-	switch value, stored := a.state().Settings().Set[kv.SettingSecretStorage], a.storedSecrets.Load(); {
-	case value == kv.SecretsReadable:
+	switch value, stored := a.state().Settings().Set[settings.SecretStorage], a.storedSecrets.Load(); {
+	case value == settings.SecretsReadable:
 		return &api.Problem{
-			What: kv.SettingSecretStorage + " is " + value, Why: "tokens that may write ACLs can read the secrets of other tokens, and " + exposure,
-			Next: fmt.Sprintf("Encrypt the backups. Once no tool needs the secrets, set it to %q to erase them", kv.SecretsHashed),
+			What: settings.SecretStorage + " is " + value, Why: "tokens that may write ACLs can read the secrets of other tokens, and " + exposure,
+			Next: fmt.Sprintf("Encrypt the backups. Once no tool needs the secrets, set it to %q to erase them", settings.SecretsHashed),
 		}
 	case value == "" && stored > 0:
 		return &api.Problem{
-			What: fmt.Sprintf("%d secrets are stored, although %s is not set", stored, kv.SettingSecretStorage), Why: "no response has them, but " + exposure,
-			Next: fmt.Sprintf("Set it to %q to use them, or to %q to erase them", kv.SecretsReadable, kv.SecretsHashed),
+			What: fmt.Sprintf("%d secrets are stored, although %s is not set", stored, settings.SecretStorage), Why: "no response has them, but " + exposure,
+			Next: fmt.Sprintf("Set it to %q to use them, or to %q to erase them", settings.SecretsReadable, settings.SecretsHashed),
 		}
 	}
 	return nil

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // TestOnlyTheExplicitSettingErasesSecrets fails if eraseSecrets erases while the setting has no value, or during a migration.
@@ -31,13 +32,13 @@ func TestOnlyTheExplicitSettingErasesSecrets(t *testing.T) {
 		}
 		change := func(ops ...kv.TxnOp) kv.Command { return kv.Command{Op: kv.OpObjects, Value: kv.AppendTxn(nil, ops)} }
 		set := func(value *string) kv.Command {
-			return kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingSecretStorage: value}}
+			return kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.SecretStorage: value}}
 		}
 		text, err := acl.Encode(api.ACLToken{Description: "kept"}, "s3cret")
 		if err != nil {
 			t.Fatal(err)
 		}
-		apply(kv.Command{Op: kv.OpLevel, Index: kv.LatestLevel()}, set(new(kv.SecretsReadable)),
+		apply(kv.Command{Op: kv.OpLevel, Index: kv.LatestLevel()}, set(new(settings.SecretsReadable)),
 			change(kv.ACL.Set(&kv.Object{Name: acl.TokenPrefix + "t", Alias: "hash", JSON: text}), kv.Queries.Set(&kv.Object{Name: "q", Alias: "db", JSON: text})))
 		a := New(startingReplica{state: m}, Options{Logger: hclog.NewNullLogger()})
 		go a.eraseSecrets(t.Context(), leader)
@@ -60,7 +61,7 @@ func TestOnlyTheExplicitSettingErasesSecrets(t *testing.T) {
 		expect("not set", true, true)
 
 		planned := erasures(m.Catalog())
-		apply(change(kv.ACL.Set(&kv.Object{Name: migrateproto.Record, JSON: []byte("{}")})), set(new(kv.SecretsHashed)))
+		apply(change(kv.ACL.Set(&kv.Object{Name: migrateproto.Record, JSON: []byte("{}")})), set(new(settings.SecretsHashed)))
 		apply(planned...)
 		expect("during a migration", true, false)
 		apply(change(kv.ACL.Delete(migrateproto.Record)))

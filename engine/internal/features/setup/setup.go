@@ -28,6 +28,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // Options configure a Manager.
@@ -166,9 +167,9 @@ func (m *Manager) State(ctx context.Context) (api.Setup, error) {
 			s.Restored = &api.Restored{Indexes: r.Indexes, ACLIndex: o.ModifyIndex}
 		}
 	}
-	if settings := state.Settings(); settings.Enabled(kv.SettingACL) {
+	if stored := state.Settings(); stored.Enabled(settings.ACL) {
 		if _, closed := acl.BootstrapResetIndex(state.Catalog()); !closed {
-			s.ACLBootstrapRestricted = settings.Enabled(kv.SettingRestrictBootstrap) && settings.Set[kv.SettingACLDefault] == "deny"
+			s.ACLBootstrapRestricted = stored.Enabled(settings.RestrictBootstrap) && stored.Set[settings.ACLDefault] == "deny"
 			s.ACLBootstrapOpen = !s.ACLBootstrapRestricted
 		}
 	}
@@ -176,11 +177,11 @@ func (m *Manager) State(ctx context.Context) (api.Setup, error) {
 }
 
 // Complete changes the settings, which opens the cluster. The result reports an invalid setting.
-func (m *Manager) Complete(ctx context.Context, settings map[string]*string) (kv.Result, error) {
+func (m *Manager) Complete(ctx context.Context, changes map[string]*string) (kv.Result, error) {
 	if err := m.Require(ctx); err != nil {
 		return kv.Result{}, err
 	}
-	all := map[string]*string{kv.SettingRestrictBootstrap: new("true")}
-	maps.Copy(all, settings)
+	all := map[string]*string{settings.RestrictBootstrap: new("true")}
+	maps.Copy(all, changes)
 	return m.replica.Apply(ctx, kv.Command{Op: kv.OpSettings, Settings: all})
 }

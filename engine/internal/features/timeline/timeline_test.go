@@ -27,6 +27,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 var update = flag.Bool("update", false, "rewrite the golden file")
@@ -205,7 +206,7 @@ func TestEventsOfWrites(t *testing.T) {
 	s.want(api.TimelineService, `the instance "db-1" of the service "DB" was deregistered`)
 
 	for _, value := range []*string{new("31s"), new("31s"), nil, nil} {
-		s.must(kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingMaxSyncDuration: value}}, nil)
+		s.must(kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.MaxSyncDuration: value}}, nil)
 	}
 	s.want(api.TimelineSettings, "the setting storage.max_sync_duration was changed from its default to 31s",
 		"the setting storage.max_sync_duration was reset to its default from 31s")

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -19,7 +20,7 @@ func TestRequestsThatMayWriteAreActivity(t *testing.T) {
 	c := newController(Limits{})
 	handler := c.Handler(http.NotFoundHandler(),
 		func(string) routeattr.Set { return 0 },
-		func(*http.Request, bool) (Client, bool) { return numbered(1), false })
+		func(*http.Request, bool) (budget.Client, bool) { return numbered(1), false })
 	for method, want := range map[string]bool{http.MethodGet: false, http.MethodHead: false, http.MethodPut: true, http.MethodDelete: true} {
 		before := c.writes.count()
 		ctx := WithConn(t.Context(), admitted(c, &Conn{}))

@@ -43,7 +43,7 @@ func TestDefaults(t *testing.T) {
 	}
 }
 
-func numbered(n int) Client { return budget.Token(strconv.Itoa(n)) }
+func numbered(n int) budget.Client { return budget.Token(strconv.Itoa(n)) }
 
 func newController(l Limits) *Controller {
 	return NewController(l.WithDefaults(), 7*time.Second, hclog.NewNullLogger())
@@ -106,7 +106,7 @@ func limited(c *Controller, next http.HandlerFunc) func(client int, request stri
 		method, target, _ := strings.Cut(request, " ")
 		w, r := httptest.NewRecorder(), httptest.NewRequest(method, target, http.NoBody)
 		r.ContentLength = length
-		c.Handler(next, traitsOf, func(*http.Request, bool) (Client, bool) { return numbered(client), client == 0 }).ServeHTTP(w, r)
+		c.Handler(next, traitsOf, func(*http.Request, bool) (budget.Client, bool) { return numbered(client), client == 0 }).ServeHTTP(w, r)
 		return w
 	}
 }
@@ -122,7 +122,7 @@ func TestRates(t *testing.T) {
 			after   time.Duration
 			client  int
 			request string
-			refused Limit
+			refused budget.Limit
 		}{
 			{0, 1, "PUT /v1/kv/k", ""},
 			{0, 1, "DELETE /v1/kv/k", ""},
@@ -185,7 +185,7 @@ func TestWindowFollowsRoundTrip(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c, admitted := newController(Limits{}), 0
 			for c.SetRoundTrip(trip); admitted <= want; admitted++ {
-				if _, err := c.Write(t.Context(), "default", 500_000, func() Client { return numbered(1) }); err != nil {
+				if _, err := c.Write(t.Context(), "default", 500_000, func() budget.Client { return numbered(1) }); err != nil {
 					break
 				}
 			}
@@ -203,7 +203,7 @@ func TestWritesAreShared(t *testing.T) {
 		write := func(ctx context.Context, client int, partition string, size, count int) {
 			for range count {
 				go func() {
-					if ticket, err := c.Write(ctx, partition, size, func() Client { return numbered(client) }); err == nil {
+					if ticket, err := c.Write(ctx, partition, size, func() budget.Client { return numbered(client) }); err == nil {
 						tickets[client] <- ticket
 					} else {
 						errs <- err
@@ -234,7 +234,7 @@ func TestWritesAreShared(t *testing.T) {
 			t.Error("a canceled write returned another error")
 		}
 		for range 14 {
-			if refusal, ok := errors.AsType[*Refusal](<-errs); !ok || refusal.Limit != WriteQueue {
+			if refusal, ok := errors.AsType[*budget.Refusal](<-errs); !ok || refusal.Limit != WriteQueue {
 				t.Fatalf("a write that waited too long: %v", refusal)
 			}
 		}
@@ -292,7 +292,7 @@ func TestRefusalClosesTheConnection(t *testing.T) {
 	for _, tc := range []struct{ relayed, closes bool }{{false, true}, {true, false}} {
 		conn := admitted(c, &Conn{Relayed: tc.relayed})
 		w, r := httptest.NewRecorder(), httptest.NewRequestWithContext(WithConn(t.Context(), conn), http.MethodGet, "/v1/kv/k?index=7", http.NoBody)
-		c.Handler(http.NotFoundHandler(), traitsOf, func(*http.Request, bool) (Client, bool) { return numbered(1), false }).ServeHTTP(w, r)
+		c.Handler(http.NotFoundHandler(), traitsOf, func(*http.Request, bool) (budget.Client, bool) { return numbered(1), false }).ServeHTTP(w, r)
 		conn.Release()
 		if w.Code != http.StatusTooManyRequests || (w.Header().Get("Connection") == "close") != tc.closes || len(c.Problems(time.Now())) != 1 {
 			t.Errorf("%+v: %d %v", tc, w.Code, w.Header())

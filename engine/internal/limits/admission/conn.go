@@ -68,7 +68,7 @@ type Conn struct {
 	Controller *Controller
 
 	// excess is why the connection exceeds a limit, or nil. It then has a place in the cap spare, and serves one request.
-	excess  atomic.Pointer[Refusal]
+	excess  atomic.Pointer[budget.Refusal]
 	spare   *budget.Cap
 	arrived time.Time
 
@@ -86,7 +86,7 @@ type Conn struct {
 
 	// The latest token that was resolved.
 	secret string
-	token  Client
+	token  budget.Client
 }
 
 // cost returns the cost of the connection with a request.
@@ -109,7 +109,7 @@ func (c *Conn) cost(request budget.Cost) budget.Cost {
 
 // NewSpareConns returns a cap of n places for the connections that exceed a limit. They use the node's reserve of descriptors.
 func (c *Controller) NewSpareConns(n int) *budget.Cap {
-	return c.ledger.NewCap(budget.CapOptions{Max: n, Patient: true, Full: Refusal{
+	return c.ledger.NewCap(budget.CapOptions{Max: n, Patient: true, Full: budget.Refusal{
 		Limit: "spare_conns", Severity: budget.Policy, Why: fmt.Sprintf("the node accepts %d connections beyond its limits", n),
 		Next: "Close or share connections, and wait before retrying a refused one",
 	}})
@@ -117,7 +117,7 @@ func (c *Controller) NewSpareConns(n int) *budget.Cap {
 
 // Admit charges a new connection to its peer. If it does not fit, or if refusal is not nil, it takes a place in spare and serves
 // one request: an operator's, or one whose own client fits the ledger.
-func (c *Conn) Admit(refusal *Refusal, spare *budget.Cap) {
+func (c *Conn) Admit(refusal *budget.Refusal, spare *budget.Cap) {
 	ledger := c.Controller.ledger
 	if refusal == nil {
 		h, err := ledger.Admit(c.Peer, budget.Connection, c.cost(budget.Cost{}), c)
@@ -140,7 +140,7 @@ func (c *Conn) Admit(refusal *Refusal, spare *budget.Cap) {
 }
 
 // Excess returns why the connection exceeds a limit, or nil. Any goroutine may call it.
-func (c *Conn) Excess() *Refusal { return c.excess.Load() }
+func (c *Conn) Excess() *budget.Refusal { return c.excess.Load() }
 
 // Standing implements budget.Conn. A connection that exceeds a limit can always be replaced.
 func (c *Conn) Standing(now time.Time) (budget.Standing, time.Time) {
@@ -166,7 +166,7 @@ func (c *Conn) Standing(now time.Time) (budget.Standing, time.Time) {
 
 // Refuse records a refusal of the connection's client, and responds with it. It is for a request that Controller.Handler does not
 // see. The connection closes afterwards.
-func (c *Conn) Refuse(w http.ResponseWriter, refusal *Refusal) {
+func (c *Conn) Refuse(w http.ResponseWriter, refusal *budget.Refusal) {
 	w.Header().Set("Connection", "close")
 	c.Controller.ledger.Record(c.Client(), refusal).Respond(w)
 }
@@ -183,13 +183,13 @@ func (c *Conn) Rejected(status int) {
 	_ = c.Controller.ledger.Record(c.Client(), refusal)
 }
 
-func asRefusal(err error) *Refusal {
-	refusal, _ := errors.AsType[*Refusal](err)
+func asRefusal(err error) *budget.Refusal {
+	refusal, _ := errors.AsType[*budget.Refusal](err)
 	return refusal
 }
 
 // Client returns the client that is charged for the connection. Any goroutine may call it.
-func (c *Conn) Client() Client {
+func (c *Conn) Client() budget.Client {
 	if client, ok := c.holding.Load().Client(); ok {
 		return client
 	}
@@ -317,11 +317,11 @@ func (b *pacedBody) Read(p []byte) (int, error) {
 }
 
 // Token returns the client of the secret that Remember was last called with.
-func (c *Conn) Token(secret string) (Client, bool) {
+func (c *Conn) Token(secret string) (budget.Client, bool) {
 	return c.token, secret != "" && subtle.ConstantTimeCompare([]byte(secret), []byte(c.secret)) == 1 // a proxy may share the connection
 }
 
 // Remember saves the connection's later requests from resolving the same token.
-func (c *Conn) Remember(secret string, client Client) {
+func (c *Conn) Remember(secret string, client budget.Client) {
 	c.secret, c.token = strings.Clone(secret), client
 }

@@ -36,9 +36,6 @@ const (
 	minResultBytes = 16 << 20
 )
 
-// A Client identifies the sender of requests.
-type Client = budget.Client
-
 // A Controller applies the limits of one node to its requests. It is safe for concurrent use, and needs no cleanup.
 type Controller struct {
 	limits  Limits
@@ -66,7 +63,7 @@ func NewController(l Limits, maxWait time.Duration, log hclog.Logger) *Controlle
 	c.gate.FollowQuota(cpus.ProcessMeter(), c.writes.count)
 	c.ledger = budget.New(l.budget(0), c.journal.record)
 	if l.MaxConns > 0 {
-		c.maxConns = c.ledger.NewCap(budget.CapOptions{Max: l.MaxConns, Full: Refusal{
+		c.maxConns = c.ledger.NewCap(budget.CapOptions{Max: l.MaxConns, Full: budget.Refusal{
 			Limit: MaxConns, Severity: budget.Policy, Why: fmt.Sprintf("the node serves at most %d connections", l.MaxConns),
 			Next: "Close or share connections, or raise limits.http_max_conns",
 		}})
@@ -95,9 +92,9 @@ func (c *Controller) Ledger() *budget.Ledger {
 func (c *Controller) SetDataSize(bytes int64) { c.ledger.SetLimit(c.limits.budget(bytes)) }
 
 // recordForReserve records what the ledger of a reserve has reported in the node's ledger.
-func (c *Controller) recordForReserve(r *Refusal) {
+func (c *Controller) recordForReserve(r *budget.Refusal) {
 	client, _ := r.Client()
-	_ = c.ledger.Record(client, &Refusal{Limit: r.Limit, Why: "the reserve for operators or for refusals is used up", Next: r.Next})
+	_ = c.ledger.Record(client, &budget.Refusal{Limit: r.Limit, Why: "the reserve for operators or for refusals is used up", Next: r.Next})
 }
 
 // Problems returns a status entry for each limit that was recently exceeded, the most severe first.

@@ -26,7 +26,7 @@ type exchange struct {
 	r          *http.Request
 	identify   Identify
 
-	client    Client
+	client    budget.Client
 	confirmed bool // identifying the client again would not change it
 	operator  bool // the request may use the operators' reserve
 
@@ -49,7 +49,7 @@ func (x *exchange) resolve(confirm bool) (node bool) {
 }
 
 // admit charges the connection and the request to the request's client.
-func (x *exchange) admit(watch bool) *Refusal {
+func (x *exchange) admit(watch bool) *budget.Refusal {
 	c := x.conn
 	if c.Excess() != nil || c.stream > 0 {
 		switch refusal := x.promote(); {
@@ -73,7 +73,7 @@ func (x *exchange) admit(watch bool) *Refusal {
 }
 
 // promote admits a stream, or a connection that did not fit its peer's share, if it fits that of the request's client.
-func (x *exchange) promote() *Refusal {
+func (x *exchange) promote() *budget.Refusal {
 	c := x.conn
 	if c.stream > 0 {
 		hold := x.controller.ledger.Hold
@@ -111,7 +111,7 @@ func (x *exchange) covers(cost budget.Cost) bool {
 }
 
 // charge sets the cost of the request.
-func (x *exchange) charge(cost budget.Cost) *Refusal {
+func (x *exchange) charge(cost budget.Cost) *budget.Refusal {
 	c := x.conn
 	if c.reserve.Load() != nil {
 		return x.useReserve(cost)
@@ -132,7 +132,7 @@ func (x *exchange) charge(cost budget.Cost) *Refusal {
 	return refusal
 }
 
-func (x *exchange) granted(cost budget.Cost, err error) *Refusal {
+func (x *exchange) granted(cost budget.Cost, err error) *budget.Refusal {
 	if err != nil {
 		return asRefusal(err)
 	}
@@ -141,7 +141,7 @@ func (x *exchange) granted(cost budget.Cost, err error) *Refusal {
 }
 
 // useReserve charges the request to the operators' ledger, until the connection closes after the response.
-func (x *exchange) useReserve(cost budget.Cost) *Refusal {
+func (x *exchange) useReserve(cost budget.Cost) *budget.Refusal {
 	c := x.conn
 	x.Header().Set("Connection", "close")
 	total := cost
@@ -155,7 +155,7 @@ func (x *exchange) useReserve(cost budget.Cost) *Refusal {
 }
 
 // grow charges more, unless it is refused.
-func (x *exchange) grow(more budget.Cost, buffer int64) *Refusal {
+func (x *exchange) grow(more budget.Cost, buffer int64) *budget.Refusal {
 	held := budget.Cost{Bytes: x.held.Bytes + more.Bytes, Descriptors: x.held.Descriptors + more.Descriptors}
 	buffer = max(buffer-allowance, x.buffer)
 	if total := (budget.Cost{Bytes: held.Bytes + buffer, Descriptors: held.Descriptors}); !x.covers(total) {
@@ -170,7 +170,7 @@ func (x *exchange) grow(more budget.Cost, buffer int64) *Refusal {
 // refuse responds with a refusal of a request that had no effect. It closes the connection, so that a client that keeps
 // retrying cannot use up connections instead. A client node without streams keeps its connection: it shares
 // them among all retries, and would otherwise need a handshake for each.
-func (x *exchange) refuse(refusal *Refusal) {
+func (x *exchange) refuse(refusal *budget.Refusal) {
 	if c := x.conn; !c.Relayed || c.Excess() != nil || c.holding.Load().Err() != nil {
 		x.Header().Set("Connection", "close")
 	}
@@ -179,7 +179,7 @@ func (x *exchange) refuse(refusal *Refusal) {
 }
 
 // discard replaces the handler's response.
-func (x *exchange) discard(refusal *Refusal) {
+func (x *exchange) discard(refusal *budget.Refusal) {
 	switch {
 	case x.started: // the client must see that the response is incomplete
 		x.err = refusal

@@ -24,7 +24,7 @@ const (
 
 // An Identify function returns the client of a request, and whether that is a client node acting for itself. Unless confirm
 // is set it does not wait, so it may not recognize a token that is new to a client node.
-type Identify func(r *http.Request, confirm bool) (client Client, node bool)
+type Identify func(r *http.Request, confirm bool) (client budget.Client, node bool)
 
 // Handler applies the limits before next sees a request. The server must set ReadTimeout to BodyTimeout.
 func (c *Controller) Handler(next http.Handler, traitsOf routeattr.Lookup, identify Identify) http.Handler {
@@ -111,20 +111,14 @@ func BodyError(err error) (status int, text string) {
 	return http.StatusBadRequest, fmt.Sprintf("the request body could not be read: %v", err)
 }
 
-// A Limit names what a request exceeded. It is a label of the metric http.requests.limited.
-type Limit = budget.Limit
-
 // The limits that are answered with status 429.
 const (
-	MaxConns          Limit = "http_max_conns"
-	MaxConnsPerClient Limit = "http_max_conns_per_client"
-	Transactions      Limit = "transactions"
-	WriteQueue        Limit = "write_queue"
-	ReadRate          Limit = "read_rate"
-	WriteRate         Limit = "write_rate"
-	ClientReadRate    Limit = "client_read_rate"
-	ClientWriteRate   Limit = "client_write_rate"
+	MaxConns          budget.Limit = "http_max_conns"
+	MaxConnsPerClient budget.Limit = "http_max_conns_per_client"
+	Transactions      budget.Limit = "transactions"
+	WriteQueue        budget.Limit = "write_queue"
+	ReadRate          budget.Limit = "read_rate"
+	WriteRate         budget.Limit = "write_rate"
+	ClientReadRate    budget.Limit = "client_read_rate"
+	ClientWriteRate   budget.Limit = "client_write_rate"
 )
-
-// A Refusal is the error for a request that exceeded a limit. The request had no effect, and may be retried.
-type Refusal = budget.Refusal

@@ -35,19 +35,19 @@ type journal struct {
 		sync.Mutex
 		episodes map[subject]*episode // the limits are constants, so it stays small
 		// turnedAway is why the latest connection did not fit, or nil.
-		turnedAway   *Refusal
+		turnedAway   *budget.Refusal
 		turnedAwayAt time.Time
 	}
 }
 
 type subject struct {
-	limit    Limit
+	limit    budget.Limit
 	severity budget.Severity
 }
 
 // An episode is a series of refusals without a pause of ReportWindow.
 type episode struct {
-	latest     *Refusal
+	latest     *budget.Refusal
 	count      int
 	at, logged time.Time
 }
@@ -58,7 +58,7 @@ func newJournal(log hclog.Logger) *journal {
 	return j
 }
 
-func (j *journal) record(r *Refusal) {
+func (j *journal) record(r *budget.Refusal) {
 	telemetry.Process().Counter("http.requests.limited", telemetry.Label{Name: "limit", Value: string(r.Limit)}).Add(1)
 	count, due := j.add(r, time.Now())
 	if !due {
@@ -73,7 +73,7 @@ func (j *journal) record(r *Refusal) {
 }
 
 // turnAway records a new connection that does not fit. If its request is refused, that is recorded too, with its client.
-func (j *journal) turnAway(r *Refusal) {
+func (j *journal) turnAway(r *budget.Refusal) {
 	telemetry.Process().Counter("http.connections.refused").Add(1)
 	j.mu.Lock()
 	defer j.mu.Unlock()
@@ -81,7 +81,7 @@ func (j *journal) turnAway(r *Refusal) {
 }
 
 // add returns the number of refusals in the episode, and whether this one must be logged.
-func (j *journal) add(r *Refusal, now time.Time) (count int, due bool) {
+func (j *journal) add(r *budget.Refusal, now time.Time) (count int, due bool) {
 	j.mu.Lock()
 	defer j.mu.Unlock()
 	key := subject{r.Limit, r.Severity}

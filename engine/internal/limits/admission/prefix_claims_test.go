@@ -12,6 +12,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // randomWrite returns a write to a few keys, which may grow, shrink, delete or fail.
@@ -45,7 +46,7 @@ func TestClaimsKeepTheQuota(t *testing.T) {
 		if seed%2 == 1 {
 			partitions = append(partitions, addPartition(t, q))
 		}
-		partitions[0].expect(true, kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingsOfPrefixQuota + "a/": new(fmt.Sprint(limit))}})
+		partitions[0].expect(true, kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.PrefixQuota + "a/": new(fmt.Sprint(limit))}})
 		var inFlight []flight
 		for range 500 {
 			if len(inFlight) > random.IntN(16) {

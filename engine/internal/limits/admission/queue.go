@@ -13,6 +13,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 )
 
 const (
@@ -54,7 +56,7 @@ type lane struct {
 
 type flowKey struct {
 	lane
-	group Client
+	group budget.Client
 }
 
 // A flow is the writes of one group of clients in one lane.
@@ -64,13 +66,13 @@ type flow struct {
 	progress time.Time // when one last completed
 	// waiting is ordered by round, and then by arrival. Invariant: it is empty unless inFlight is positive.
 	waiting []*waiter
-	round   int            // of the write that was admitted last
-	rounds  map[Client]int // of each host's last write that waits
+	round   int                   // of the write that was admitted last
+	rounds  map[budget.Client]int // of each host's last write that waits
 }
 
 // A waiter is a write that waits. A host has at most one in each round.
 type waiter struct {
-	client   Client
+	client   budget.Client
 	round    int
 	cost     int64
 	admitted chan struct{} // closed under the queue's mutex
@@ -90,7 +92,7 @@ func (c *Controller) SetRoundTrip(trip time.Duration) {
 
 // Write waits until a write of size bytes is admitted. It calls client only under load. The caller must release the ticket
 // when the write has completed. The error is a *Refusal or ctx's error.
-func (c *Controller) Write(ctx context.Context, partition string, size int, client func() Client) (Ticket, error) {
+func (c *Controller) Write(ctx context.Context, partition string, size int, client func() budget.Client) (Ticket, error) {
 	q := &c.queue
 	t, large := Ticket{queue: q, cost: int64(size) + writeOverhead}, size > largeBytes
 	if !large {
@@ -103,7 +105,7 @@ func (c *Controller) Write(ctx context.Context, partition string, size int, clie
 	sender := client()
 	t, err := q.wait(ctx, lane{partition, large}, sender, t.cost)
 	if errors.Is(err, errStuck) {
-		return t, c.ledger.Record(sender, &Refusal{
+		return t, c.ledger.Record(sender, &budget.Refusal{
 			Limit: WriteQueue, Why: fmt.Sprintf("no earlier write of the same client has completed for %v, so this one was not applied", q.maxWait),
 			Next: "Check the health of the cluster, or raise performance.rpc_hold_timeout",
 		})
@@ -113,10 +115,10 @@ func (c *Controller) Write(ctx context.Context, partition string, size int, clie
 
 // Results is like Write for a transaction whose results may have up to size bytes. Their real size cannot be charged before they
 // exist, so this bounds how many are produced concurrently. The caller must release the ticket once it has charged them.
-func (c *Controller) Results(ctx context.Context, size int, client Client) (Ticket, error) {
+func (c *Controller) Results(ctx context.Context, size int, client budget.Client) (Ticket, error) {
 	t, err := c.results.wait(ctx, lane{}, client, int64(size))
 	if errors.Is(err, errStuck) {
-		return t, c.ledger.Record(client, &Refusal{
+		return t, c.ledger.Record(client, &budget.Refusal{
 			Limit: Transactions, Why: fmt.Sprintf("no earlier transaction of the same client has completed for %v, so this one was not applied", c.results.maxWait),
 			Next: "Check the health of the cluster, or raise performance.rpc_hold_timeout",
 		})
@@ -127,7 +129,7 @@ func (c *Controller) Results(ctx context.Context, size int, client Client) (Tick
 var errStuck = errors.New("the queue makes no progress")
 
 // wait returns a ticket when it is a client's turn. The error is errStuck or ctx's.
-func (q *writeQueue) wait(ctx context.Context, in lane, client Client, cost int64) (Ticket, error) {
+func (q *writeQueue) wait(ctx context.Context, in lane, client budget.Client, cost int64) (Ticket, error) {
 	w := &waiter{client: client, cost: cost, admitted: make(chan struct{})}
 	f := q.enter(flowKey{in, client.Group()}, w)
 	timeout := time.NewTimer(q.maxWait)
@@ -193,7 +195,7 @@ func (q *writeQueue) enter(key flowKey, w *waiter) *flow {
 	}
 	f := q.mu.flows[key]
 	if f == nil {
-		f = &flow{key: key, rounds: map[Client]int{}}
+		f = &flow{key: key, rounds: map[budget.Client]int{}}
 		q.mu.flows[key] = f
 		q.mu.lanes[key.lane]++
 	}

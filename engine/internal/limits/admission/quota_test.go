@@ -16,6 +16,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // A guardedState is a partition behind a quota, as on a leader.
@@ -152,7 +153,7 @@ func TestPrefixQuota(t *testing.T) {
 	q := NewQuota(0, hclog.NewNullLogger())
 	p, second := addPartition(t, q), addPartition(t, q)
 	limit := func(prefix string, size *string) kv.Command {
-		return kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingsOfPrefixQuota + prefix: size}}
+		return kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.PrefixQuota + prefix: size}}
 	}
 	set := func(key string, size int) kv.TxnOp {
 		return kv.TxnOp{Verb: kv.VerbSet, Key: key, Value: make([]byte, size)}
@@ -185,7 +186,7 @@ func TestPrefixQuotaIsReported(t *testing.T) {
 		q := NewQuota(0, hclog.NewNullLogger())
 		const overhead = 67 // of a key with three bytes
 		addPartition(t, q).expect(true, putBytes("a/1", tc.a-overhead), putBytes("b/1", tc.b-overhead), putBytes("unlimited/1", 5000),
-			kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingsOfPrefixQuota + "a/": new("1000"), kv.SettingsOfPrefixQuota + "b/": new("1000")}})
+			kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.PrefixQuota + "a/": new("1000"), settings.PrefixQuota + "b/": new("1000")}})
 		var why string
 		if p := q.PrefixProblem(); p != nil {
 			why = p.Why

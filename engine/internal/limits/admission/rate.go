@@ -33,9 +33,9 @@ func (b bucket) take(rate int, now time.Time) (bucket, bool) {
 
 // The limits of the cluster settings that slow one client.
 const (
-	TokenRate   Limit = "token_rate"
-	AddressRate Limit = "address_rate"
-	NodeRate    Limit = "node_rate"
+	TokenRate   budget.Limit = "token_rate"
+	AddressRate budget.Limit = "address_rate"
+	NodeRate    budget.Limit = "node_rate"
 )
 
 // A requestClass has buckets of its own.
@@ -51,7 +51,7 @@ const (
 // A rateRule is one rate, and the refusal of the requests above it.
 type rateRule struct {
 	perSecond int
-	refusal   *Refusal
+	refusal   *budget.Refusal
 }
 
 // rateRules are all rates of a node. They are immutable.
@@ -66,8 +66,8 @@ type rateRules struct {
 
 // A bucketKey identifies the requests that share a rate.
 type bucketKey struct {
-	limit  Limit
-	client Client
+	limit  budget.Limit
+	client budget.Client
 	class  requestClass
 }
 
@@ -88,8 +88,8 @@ func (c *Controller) SetRates(l Limits) {
 	if l.Permissive {
 		severity = budget.Tolerated
 	}
-	rule := func(limit Limit, who string, rate int) rateRule {
-		return rateRule{rate, &Refusal{
+	rule := func(limit budget.Limit, who string, rate int) rateRule {
+		return rateRule{rate, &budget.Refusal{
 			Limit: limit, Severity: severity,
 			Why: fmt.Sprintf("%s exceeded the rate limit of %d per second", who, rate), Next: "Retry later, or raise limits.request_limits." + string(limit),
 		}}
@@ -112,8 +112,8 @@ func (c *Controller) SetClientRates(set map[string]string) {
 		if family == nil || err != nil {
 			continue
 		}
-		rule := func(limit Limit) rateRule {
-			return rateRule{rate, &Refusal{
+		rule := func(limit budget.Limit) rateRule {
+			return rateRule{rate, &budget.Refusal{
 				Limit: limit, Severity: budget.Policy, Setting: name,
 				Why: fmt.Sprintf("an operator has limited a client to %d requests per second", rate), Next: "Retry later, or remove the cluster setting " + family.Pattern(),
 			}}
@@ -178,13 +178,13 @@ func classOf(r *http.Request) requestClass {
 // A rateCharge is a rule that applies to a request, with its bucket.
 type rateCharge struct {
 	rateRule
-	client Client
+	client budget.Client
 	class  requestClass
 }
 
 // charges returns the rates that a request counts for, of which some may be unlimited. A renewal counts only for its client, so
 // that the load of others cannot make a session expire or a check fail.
-func (r *rateRules) charges(client Client, class requestClass, renewal bool) [5]rateCharge {
+func (r *rateRules) charges(client budget.Client, class requestClass, renewal bool) [5]rateCharge {
 	total, ownClass := r.total[class], class
 	if renewal {
 		total, ownClass = rateRule{}, classRenewal
@@ -199,12 +199,12 @@ func (r *rateRules) charges(client Client, class requestClass, renewal bool) [5]
 		{r.addresses[client.Addr().WithZone("")], host, ownClass},
 		{r.nodes[via], budget.Node(via), ownClass},
 		{r.perClient[class], client.Group(), class},
-		{total, Client{}, class},
+		{total, budget.Client{}, class},
 	}
 }
 
 // take counts a request, or returns the first rate that it exceeds. A refused request uses up no rate.
-func (l *rateLimiter) take(charges [5]rateCharge, now time.Time) (exceeded *Refusal) {
+func (l *rateLimiter) take(charges [5]rateCharge, now time.Time) (exceeded *budget.Refusal) {
 	if !slices.ContainsFunc(charges[:], func(c rateCharge) bool { return c.perSecond > 0 }) {
 		return nil // the settings name other clients
 	}
@@ -238,7 +238,7 @@ func (l *rateLimiter) take(charges [5]rateCharge, now time.Time) (exceeded *Refu
 }
 
 // limitRate counts a request for the rates, and returns its refusal if one of them is enforced and exceeded.
-func (c *Controller) limitRate(rules *rateRules, r *http.Request, client Client, renewal bool) *Refusal {
+func (c *Controller) limitRate(rules *rateRules, r *http.Request, client budget.Client, renewal bool) *budget.Refusal {
 	if rules == nil {
 		return nil
 	}

@@ -17,11 +17,11 @@ import (
 func TestClientRates(t *testing.T) {
 	const slow = "0b1c2d3e-0000-4000-8000-00000000000f"
 	one, two, loopback := netip.MustParseAddr("10.0.0.1"), netip.MustParseAddr("10.0.0.2"), netip.MustParseAddr("127.0.0.1")
-	at := func(accessor string, host Client) Client { return budget.Token(accessor).At(host) }
+	at := func(accessor string, host budget.Client) budget.Client { return budget.Token(accessor).At(host) }
 	for name, tc := range map[string]struct {
 		setting       string
-		first, second Client
-		refused       Limit
+		first, second budget.Client
+		refused       budget.Limit
 	}{
 		"a token at two hosts":           {settings.TokenRate + slow, at(slow, budget.Address(one)), at(slow, budget.Relayed("web", two)), TokenRate},
 		"another token":                  {settings.TokenRate + slow, at(slow, budget.Address(one)), at("other", budget.Address(one)), ""},
@@ -35,7 +35,7 @@ func TestClientRates(t *testing.T) {
 		synctest.Test(t, func(t *testing.T) {
 			c := newController(Limits{Permissive: true}) // the mode does not apply to settings
 			c.SetClientRates(map[string]string{tc.setting: "1", settings.PrefixQuota + "a/": "1"})
-			send := func(client Client, method string, renewal bool) Limit {
+			send := func(client budget.Client, method string, renewal bool) budget.Limit {
 				r := httptest.NewRequestWithContext(t.Context(), method, "/", nil)
 				if refusal := c.limitRate(c.rates.rulesFor(r, 0), r, client, renewal); refusal != nil {
 					return refusal.Limit

@@ -15,15 +15,15 @@ import (
 const seeResponse = "Find the client in the node's log or usage. The response that it received names the limit"
 
 var (
-	headersTooSlow = &Refusal{
+	headersTooSlow = &budget.Refusal{
 		Limit: "header_timeout", Severity: budget.Policy, Why: "the headers of a request did not arrive in time",
 		Next: "Find the client in the node's log or usage, and check it and its network",
 	}
-	headersTooLarge = &Refusal{
+	headersTooLarge = &budget.Refusal{
 		Limit: "header_size", Severity: budget.Policy, Why: "the headers of a request were too large",
 		Next: "Find the client in the node's log or usage, and make it send fewer headers",
 	}
-	refusalsByStatus = map[int]*Refusal{
+	refusalsByStatus = map[int]*budget.Refusal{
 		http.StatusRequestTimeout: {
 			Limit: "http_body_timeout", Severity: budget.Policy, Why: "the body of a request did not arrive in time",
 			Next: "Send it faster, or raise limits.http_body_timeout",
@@ -36,7 +36,7 @@ var (
 )
 
 // Record implements budget.Recorder.
-func (x *exchange) Record(r *Refusal) *Refusal {
+func (x *exchange) Record(r *budget.Refusal) *budget.Refusal {
 	x.recorded = true
 	return x.controller.ledger.Record(x.client, r)
 }
@@ -52,7 +52,7 @@ func (x *exchange) recordStatus(status int) {
 }
 
 // Record records a refusal of the request that w responds to. It is for one whose status, like 500, has other meanings too.
-func Record(w http.ResponseWriter, r *Refusal) {
+func Record(w http.ResponseWriter, r *budget.Refusal) {
 	if x := exchangeOf(w); x != nil {
 		_ = x.Record(r)
 	}

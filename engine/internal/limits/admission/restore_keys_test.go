@@ -15,6 +15,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // A recordedState is a partition with a history of its keys, and the clock of its leader.
@@ -26,7 +27,7 @@ type recordedState struct {
 func newRecordedState(t *testing.T, total, underPrefix int64) *recordedState {
 	p := &recordedState{guardedState: addPartition(t, NewQuota(total, hclog.NewNullLogger())), now: time.Unix(1<<30, 0)}
 	p.apply(kv.SetHistory(kv.HistoryPolicy{MaxBytes: 1 << 30, Room: math.MaxInt64}, p.now, time.Time{}))
-	p.apply(kv.Command{Op: kv.OpSettings, Settings: map[string]*string{kv.SettingsOfPrefixQuota + "a/": new(fmt.Sprint(underPrefix))}})
+	p.apply(kv.Command{Op: kv.OpSettings, Settings: map[string]*string{settings.PrefixQuota + "a/": new(fmt.Sprint(underPrefix))}})
 	return p
 }
 

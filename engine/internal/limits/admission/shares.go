@@ -26,7 +26,7 @@ type shares struct {
 type share struct {
 	body    any
 	cost    budget.Cost
-	senders map[*Conn]Client
+	senders map[*Conn]budget.Client
 	payer   *Conn // Invariant: it is one of senders
 	holding *budget.Holding
 }
@@ -60,7 +60,7 @@ func (s *shares) join(x *exchange, body any, cost budget.Cost) error {
 		if s.mu.bodies == nil {
 			s.mu.bodies = map[any]*share{}
 		}
-		one = &share{body: body, cost: cost, senders: map[*Conn]Client{}, payer: x.conn, holding: h}
+		one = &share{body: body, cost: cost, senders: map[*Conn]budget.Client{}, payer: x.conn, holding: h}
 		s.mu.bodies[body] = one
 	}
 	one.senders[x.conn], x.share = x.client, one

@@ -17,7 +17,7 @@ const (
 )
 
 // Multiplex charges a client node's connection for carrying streams, or returns why that does not fit.
-func (c *Conn) Multiplex() *Refusal {
+func (c *Conn) Multiplex() *budget.Refusal {
 	if excess := c.Excess(); excess != nil {
 		return excess
 	}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
 
@@ -44,7 +45,7 @@ type connWork struct {
 }
 
 // awaitParsing is called before net/http parses a part of the headers.
-func (c *Conn) awaitParsing(part []byte) *Refusal {
+func (c *Conn) awaitParsing(part []byte) *budget.Refusal {
 	c.work.lines += bytes.Count(part, []byte("\n"))
 	if c.work.lines <= freeLines {
 		return nil

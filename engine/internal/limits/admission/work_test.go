@@ -36,7 +36,7 @@ func TestLargeResponsesTakeTurns(t *testing.T) {
 			ctx, cancel := context.WithTimeout(WithConn(t.Context(), admitted(c, &Conn{})), time.Second)
 			defer cancel()
 			handler := c.Handler(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { _, _ = w.Write(make([]byte, tc.size)) }),
-				func(string) routeattr.Set { return tc.traits }, func(*http.Request, bool) (Client, bool) { return numbered(1), false })
+				func(string) routeattr.Set { return tc.traits }, func(*http.Request, bool) (budget.Client, bool) { return numbered(1), false })
 			handler.ServeHTTP(httptest.NewRecorder(), httptest.NewRequestWithContext(ctx, http.MethodGet, "/", http.NoBody))
 			if waited := ctx.Err() != nil; waited != tc.waits {
 				t.Errorf("%s waited: %t", name, waited)
@@ -64,7 +64,7 @@ func TestQueueThatMovesFailsNobody(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newController(Limits{})
 		write := func(host string) {
-			ticket, err := c.Write(t.Context(), "default", 400_000, func() Client { return numbered(1).At(budget.Address(netip.MustParseAddr(host))) })
+			ticket, err := c.Write(t.Context(), "default", 400_000, func() budget.Client { return numbered(1).At(budget.Address(netip.MustParseAddr(host))) })
 			if err != nil {
 				t.Error(err)
 				return

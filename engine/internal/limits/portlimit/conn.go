@@ -64,7 +64,9 @@ func (p *Pool) Admit(conn net.Conn, client budget.Client) (*Conn, error) {
 	}
 	c := &Conn{Conn: conn, pool: p, client: client, arrived: time.Now().Add(-socket.SinceSent(raw))}
 	for {
-		slot, refusal, full := p.grant(func(cost budget.Cost) (*Slot, error) { return p.opts.Ledger.Admit(client, p.opts.Kind, cost, c) })
+		slot, refusal, full := p.grant(func(cost budget.Cost) (*budget.Holding, error) {
+			return p.opts.Ledger.Admit(client, p.opts.Kind, cost, c)
+		})
 		switch {
 		case refusal == nil:
 			c.slot = slot
@@ -85,7 +87,7 @@ type Conn struct {
 	pool    *Pool
 	client  budget.Client
 	arrived time.Time
-	slot    *Slot
+	slot    *budget.Holding
 
 	reading, responded, detached atomic.Bool
 	// buffers is the charge for the received bytes. Unlike the slot, it is never pinned.

@@ -84,12 +84,11 @@ func (p *Pool) Favor(clients map[budget.Client]bool) {
 	}
 }
 
-// A Slot is a client's place in a pool.
-type Slot = budget.Holding
-
 // Take returns a slot, and does not wait. evict must make the slot's owner stop, and must not block.
-func (p *Pool) Take(client budget.Client, evict func()) (*Slot, error) {
-	slot, refusal, _ := p.grant(func(cost budget.Cost) (*Slot, error) { return p.opts.Ledger.TryHold(client, p.opts.Kind, cost, evict) })
+func (p *Pool) Take(client budget.Client, evict func()) (*budget.Holding, error) {
+	slot, refusal, _ := p.grant(func(cost budget.Cost) (*budget.Holding, error) {
+		return p.opts.Ledger.TryHold(client, p.opts.Kind, cost, evict)
+	})
 	if refusal != nil {
 		return nil, p.refuse(client, refusal)
 	}
@@ -98,7 +97,7 @@ func (p *Pool) Take(client budget.Client, evict func()) (*Slot, error) {
 
 // grant calls hold for an ordinary slot, and for a reserved one if memory or descriptors are lacking. full means that a refusal
 // is for lack of a slot.
-func (p *Pool) grant(hold func(budget.Cost) (*Slot, error)) (_ *Slot, _ *budget.Refusal, full bool) {
+func (p *Pool) grant(hold func(budget.Cost) (*budget.Holding, error)) (_ *budget.Holding, _ *budget.Refusal, full bool) {
 	slot, err := hold(p.opts.Cost)
 	refusal, _ := errors.AsType[*budget.Refusal](err)
 	if refusal != nil && refusal.Limit != p.opts.Limit && p.reserve != nil {

@@ -135,7 +135,7 @@ func TestUnreadResponseClosesTheConnection(t *testing.T) {
 func TestTakeConvergesOnEqualShares(t *testing.T) {
 	ledger := budget.New(budget.Cost{}, nil)
 	p, evicted := New(Options{Ledger: ledger, Kind: budget.Request, Cost: oneFile, Max: 8}), 0
-	var all []*Slot
+	var all []*budget.Holding
 	fill := func(client budget.Client) (n int) {
 		for ; n < 100; n++ {
 			s, err := p.Take(client, func() { evicted++ })

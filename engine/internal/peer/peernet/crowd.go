@@ -9,15 +9,11 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/portlimit"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/tlsgate"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 )
 
 // serverHint is offered as an application protocol by a server, whose address may be unknown. It is never negotiated.
 // Any caller can send it, and gains only its turn at the gate.
 const serverHint = "holdfast-server"
-
-// ErrBusy is the error of Dial if the server's tlsgate.Crowd has refused the handshake.
-var ErrBusy = enrollproto.ErrBusy
 
 // admits reports whether the server port continues with a handshake. Only servers have crowds, and they belong to none.
 func (m *Mux) admits(among *tlsgate.Crowd, hello *tls.ClientHelloInfo) bool {

@@ -14,6 +14,7 @@ import (
 	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/tlsgate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 )
 
 func hostOf(i int) Addr { return Addr(fmt.Sprintf("192.0.2.%d:1", i)) }
@@ -63,7 +64,7 @@ func TestBusyServerRefusesOnlyClientNodes(t *testing.T) {
 					_, _ = conn.Read(make([]byte, 1))
 				}()
 				_, err := caller.secure(t.Context(), near, "a", tc.kind)
-				if errors.Is(err, ErrBusy) != (tc.refused && i >= tlsgate.MinHostsPerSecond) {
+				if errors.Is(err, enrollproto.ErrBusy) != (tc.refused && i >= tlsgate.MinHostsPerSecond) {
 					t.Errorf("caller %d, %s: %v", i, name, err)
 				}
 			}

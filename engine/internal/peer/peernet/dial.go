@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 )
 
 // permitFor returns the permit for an outgoing connection.
@@ -65,7 +66,7 @@ func (m *Mux) dialAs(ctx context.Context, clusterID string, connect connectFunc,
 	}
 	if m.security != nil {
 		if conn, err = m.secure(connecting, conn, NodeOf(to.ID), r.Kind); err != nil {
-			if !errors.Is(err, ErrBusy) {
+			if !errors.Is(err, enrollproto.ErrBusy) {
 				m.handshakeFailed()
 			}
 			return nil, fmt.Errorf("TLS with node %s at %s: %w", NodeOf(to.ID), to.Addr, err)

@@ -115,7 +115,7 @@ func (m *Mux) admitProver(hello *tls.ClientHelloInfo) error {
 	direct := *hello
 	direct.Conn, _ = layer[*portlimit.Conn](hello.Conn)
 	if !m.admits(m.connecting, &direct) {
-		return ErrBusy
+		return enrollproto.ErrBusy
 	}
 	return nil
 }
@@ -146,7 +146,7 @@ func (m *Mux) connectWithKey(ctx context.Context, connect connectFunc, address s
 	case otherKey:
 		err = errOtherKey
 	case enrollproto.IsBusy(err):
-		err = ErrBusy
+		err = enrollproto.ErrBusy
 	}
 	m.logKeyRefusal(address, err)
 	return nil, fmt.Errorf("connecting to %s: %w", address, err)

@@ -71,7 +71,7 @@ func (m *Mux) secure(ctx context.Context, raw net.Conn, node string, kind Kind) 
 	conn := &securedConn{tls.Client(raw, cfg), s, roots}
 	err := conn.HandshakeContext(ctx)
 	if enrollproto.IsBusy(err) {
-		err = ErrBusy
+		err = enrollproto.ErrBusy
 	}
 	if err == nil && !kind.ofClientNodes() && !conn.MayServe() {
 		err = errClientNode
@@ -176,11 +176,11 @@ func (m *Mux) listenerTLS() *tls.Config {
 		switch {
 		case m.enrollment.Load() != nil && slices.Contains(hello.SupportedProtos, enrollproto.ALPN):
 			if !m.admits(m.enrolling, hello) {
-				return nil, ErrBusy
+				return nil, enrollproto.ErrBusy
 			}
 			return (*m.enrollment.Load()).TLS(), nil
 		case !m.admits(m.connecting, hello):
-			return nil, ErrBusy
+			return nil, enrollproto.ErrBusy
 		case nodes.GetConfigForClient != nil:
 			chosen, err := nodes.GetConfigForClient(hello)
 			return cmp.Or(chosen, nodes), err

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/keyedsem"
 )
 
@@ -54,7 +55,7 @@ type plainTransport struct {
 
 type clientQueue struct {
 	server string
-	client admission.Client // the zero value for the node's own requests
+	client budget.Client // the zero value for the node's own requests
 }
 
 // A waiter is a request that may need a new connection.

@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // aclServers maps servers to their default policy: "allow", "deny" or "off". Any other server is unreachable.
@@ -53,7 +54,7 @@ func TestClientACLModeNeverRegresses(t *testing.T) {
 				t.Helper()
 				on, _ := a.On()
 				id, err := a.Who(t.Context(), "")
-				if got := !on || err == nil && (id == nil || id.May(acl.Service, "web", acl.Write)); got != want {
+				if got := !on || err == nil && (id == nil || id.May(aclrules.Service, "web", aclrules.Write)); got != want {
 					t.Errorf("follower reports %q, %s: anonymous access is %v (%v)", outdated, when, got, err)
 				}
 			}
@@ -87,7 +88,7 @@ func TestExpireAllConsultsServers(t *testing.T) {
 			a.expireAll()
 			on, _ := a.On()
 			id, err := a.Who(t.Context(), "")
-			if !on || err != nil || id.May(acl.Service, "web", acl.Write) {
+			if !on || err != nil || id.May(aclrules.Service, "web", aclrules.Write) {
 				t.Errorf("the policy %q still applies: %v", before, err)
 			}
 		})
@@ -197,7 +198,7 @@ func TestStaleAnswerDoesNotEndDefaultDeny(t *testing.T) {
 		}}
 		a.assume(memory{mode: aclDeny})
 		id, err := a.Who(t.Context(), "token")
-		if err != nil || id.May(acl.Key, "k", acl.Read) || a.currentMode() != aclDeny {
+		if err != nil || id.May(aclrules.Key, "k", aclrules.Read) || a.currentMode() != aclDeny {
 			t.Errorf("the identity is %+v, the error %v, and the mode %v", id, err, a.currentMode())
 		}
 	})

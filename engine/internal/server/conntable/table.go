@@ -50,7 +50,7 @@ type Table struct {
 	controller  *admission.Controller
 	limits      admission.Limits
 	spare       *budget.Cap
-	addressFull *admission.Refusal
+	addressFull *budget.Refusal
 
 	mu struct {
 		sync.Mutex
@@ -72,7 +72,7 @@ func New(controller *admission.Controller, limits admission.Limits, spare int) *
 		spare = min(spare, int(max(limits.Memory/memoryPerSpare, 1)))
 	}
 	t := &Table{controller: controller, limits: limits, spare: controller.NewSpareConns(spare)}
-	t.addressFull = &admission.Refusal{
+	t.addressFull = &budget.Refusal{
 		Limit: admission.MaxConnsPerClient, Severity: budget.Policy,
 		Why:  fmt.Sprintf("an address has reached the limit of %d connections per client", limits.MaxConnsPerClient),
 		Next: "Close or share connections, or raise limits.http_max_conns_per_client",
@@ -141,7 +141,7 @@ func (t *Table) add(fast *fastpath.Conn, relayed bool) {
 }
 
 // enter adds a connection to the table, and returns a refusal if its address has too many.
-func (t *Table) enter(conn net.Conn, cc *clientConn) *admission.Refusal {
+func (t *Table) enter(conn net.Conn, cc *clientConn) *budget.Refusal {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mu.conns[conn] = cc

@@ -14,6 +14,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 )
 
 // A status 429 counts as a refusal only if it is the node's, also after the agent has seen the request.
@@ -21,7 +22,7 @@ func TestOnlyTheNodesRefusalsAreCounted(t *testing.T) {
 	onMachine(t, func(m *machine) {
 		refuse := func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusTooManyRequests) }
 		screen := func(http.ResponseWriter, *http.Request) bool { return true }
-		identify := func(*http.Request, bool) (admission.Client, bool) { return admission.Client{}, false }
+		identify := func(*http.Request, bool) (budget.Client, bool) { return budget.Client{}, false }
 		controller := admission.NewController(admission.Limits{}.WithDefaults(), time.Second, hclog.NewNullLogger())
 		handler := controller.Handler(m.front.Handler(http.HandlerFunc(refuse), screen), routes.Traits, identify)
 		write := func() call {

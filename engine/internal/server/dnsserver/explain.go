@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // ErrQuestion is wrapped by the error for a name or a record type that no query can have.
@@ -90,7 +91,7 @@ func (x *Explainer) Explain(ctx context.Context, in Inquiry) (api.DNSExplanation
 	if e.leaderless {
 		e.note(api.ReasonNoLeader, "no leader responded, so this node's copy of the catalog may be outdated")
 	}
-	if !e.caller.MayAll(acl.Node, "", acl.Read) || !e.caller.MayAll(acl.Service, "", acl.Read) {
+	if !e.caller.MayAll(aclrules.Node, "", aclrules.Read) || !e.caller.MayAll(aclrules.Service, "", aclrules.Read) {
 		e.note(api.ReasonRestricted, "your token may not read all nodes and services, and the explanation covers only those that it may")
 	}
 	slices.SortFunc(e.out.Instances, omittedFirst)

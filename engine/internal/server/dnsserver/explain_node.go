@@ -12,7 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // explainAddress explains a name that has an address in it, and so needs no catalog.
@@ -139,7 +139,7 @@ func (e *explanation) explainReverse(ctx context.Context, c Catalog) error {
 // reverseReasons describe an entry that has the address, and whose name is not in the response. known means that DNS has it.
 func (e *explanation) reverseReasons(of *api.ExplainedInstance, name string, known bool) []api.Reason {
 	switch {
-	case !known && of.Node == "" && e.failure == nil && e.token.May(acl.Service, of.Service, acl.Read):
+	case !known && of.Node == "" && e.failure == nil && e.token.May(aclrules.Service, of.Service, aclrules.Read):
 		return []api.Reason{reason(api.ReasonPermission, "the DNS token may not read its node, or this node's copy is outdated")}
 	case !known:
 		return e.absenceReasons(of.Node, of.Service)

@@ -12,8 +12,8 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // explainQuery explains the name of a prepared query. It reads the query's definition with the caller's token, and applies it to
@@ -145,7 +145,7 @@ func (e *explanation) explainFailover(ctx context.Context, c Catalog, q *api.Pre
 	if included || e.failure != nil || f.NearestN+len(f.Datacenters)+len(f.Targets) == 0 {
 		return nil
 	}
-	if !e.caller.MayAll(acl.Node, "", acl.Read) || !e.caller.MayAll(acl.Query, "", acl.Read) || !e.caller.May(acl.Service, q.Service.Service, acl.Read) {
+	if !e.caller.MayAll(aclrules.Node, "", aclrules.Read) || !e.caller.MayAll(aclrules.Query, "", aclrules.Read) || !e.caller.May(aclrules.Service, q.Service.Service, aclrules.Read) {
 		e.note(api.ReasonFailover, "the query may fail over to another datacenter, which is shown only to tokens that may read the service, all nodes and all queries")
 		return nil
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nearest"
 )
 
@@ -96,7 +97,7 @@ func (e *explanation) tolerate(err error) error {
 // mayShow reports whether the caller may see an entry that DNS has and its own read has not returned. In another datacenter,
 // other rules apply than those of e.caller.
 func (e *explanation) mayShow(node, service string) bool {
-	return e.subject.datacenter == "" && e.caller.May(acl.Node, node, acl.Read) && (service == "" || e.caller.May(acl.Service, service, acl.Read))
+	return e.subject.datacenter == "" && e.caller.May(aclrules.Node, node, aclrules.Read) && (service == "" || e.caller.May(aclrules.Service, service, aclrules.Read))
 }
 
 func (e *explanation) currentInstances(ctx context.Context, datacenter, service string) ([]api.ServiceEntry, error) {

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // maxDetail is how many bytes of a check's output a reason has.
@@ -79,11 +80,11 @@ func (e *explanation) absenceReasons(node, service string) (all []api.Reason) {
 	case e.subject.datacenter != "":
 		return []api.Reason{reason(api.ReasonPermission, "the DNS token may not read it in that datacenter, or a server there lags")}
 	}
-	if service != "" && !e.token.May(acl.Service, service, acl.Read) {
-		all = append(all, e.permissionReason(acl.Service, service))
+	if service != "" && !e.token.May(aclrules.Service, service, aclrules.Read) {
+		all = append(all, e.permissionReason(aclrules.Service, service))
 	}
-	if node != "" && !e.token.May(acl.Node, node, acl.Read) {
-		all = append(all, e.permissionReason(acl.Node, node))
+	if node != "" && !e.token.May(aclrules.Node, node, aclrules.Read) {
+		all = append(all, e.permissionReason(aclrules.Node, node))
 	}
 	if all == nil {
 		return []api.Reason{reason(api.ReasonStale, "this node's copy is outdated: it does not have this entry yet")}
@@ -91,7 +92,7 @@ func (e *explanation) absenceReasons(node, service string) (all []api.Reason) {
 	return all
 }
 
-func (e *explanation) permissionReason(r acl.Resource, name string) api.Reason {
+func (e *explanation) permissionReason(r aclrules.Resource, name string) api.Reason {
 	lacks := fmt.Sprintf("lacks %v:read on %s", r, quote(name))
 	if e.token.Accessor == acl.AnonymousID {
 		return api.Reason{

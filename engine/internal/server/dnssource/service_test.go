@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // registerWeb registers an instance of the service web on the node n<i>.rack<i>, with the addresses 10.0.0.i and 10.0.1.i.
@@ -43,8 +44,8 @@ func webCatalog(t *testing.T) *kv.StateMachine {
 
 // dnsReader returns an identity that may read one service, and the nodes with a prefix.
 func dnsReader(service, nodes string) *acl.Identity {
-	return acl.NewIdentity("dns", acl.Merge([]acl.Rule{
-		{Resource: acl.Service, Name: service, Access: acl.Read}, {Resource: acl.Node, Name: nodes, Prefix: true, Access: acl.Read},
+	return acl.NewIdentity("dns", acl.Merge([]aclrules.Rule{
+		{Resource: aclrules.Service, Name: service, Access: aclrules.Read}, {Resource: aclrules.Node, Name: nodes, Prefix: true, Access: aclrules.Read},
 	}), false)
 }
 

@@ -186,7 +186,7 @@ func TestOfferWithoutRoomIsRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		rig := newStreamRig(t, 0, respondWithSize)
 		conn := &admission.Conn{Controller: rig.front.admit}
-		conn.Admit(&admission.Refusal{Limit: admission.MaxConns}, rig.front.admit.NewSpareConns(1))
+		conn.Admit(&budget.Refusal{Limit: admission.MaxConns}, rig.front.admit.NewSpareConns(1))
 		ctx := admission.WithConn(t.Context(), conn)
 		offer := httptest.NewRequestWithContext(ctx, http.MethodGet, "/_status/ready", nil)
 		offer.Header.Set("Upgrade", "holdfast-streams/1")

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/gossip"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
 )
 
 // statementRoute is where a node sends its gossip.Statement, as one message.
@@ -45,7 +46,7 @@ func (f *Frontend) askStatement(ctx context.Context, name, address string) (s go
 	switch {
 	case errors.Is(err, peernet.ErrRevoked):
 		return s, fmt.Errorf("%w: %w", gossip.ErrRevoked, err)
-	case errors.Is(err, peernet.ErrBusy):
+	case errors.Is(err, enrollproto.ErrBusy):
 		return s, fmt.Errorf("%w: %w", gossip.ErrBusy, err)
 	case err != nil:
 		return s, err

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // Names are what a token must be allowed to read to see an entry. Service is empty for a node and its own checks.
@@ -40,11 +41,13 @@ type Sight struct {
 
 // SightOf returns the sight of an identity, which is nil without ACLs.
 func SightOf(id *acl.Identity) Sight {
-	return Sight{Rules{id.Fingerprint(acl.Node), id.Fingerprint(acl.Service)}, id}
+	return Sight{Rules{id.Fingerprint(aclrules.Node), id.Fingerprint(aclrules.Service)}, id}
 }
 
 // NodeSightOf is SightOf for entries that need no permission for a service.
-func NodeSightOf(id *acl.Identity) Sight { return Sight{Rules{Nodes: id.Fingerprint(acl.Node)}, id} }
+func NodeSightOf(id *acl.Identity) Sight {
+	return Sight{Rules{Nodes: id.Fingerprint(aclrules.Node)}, id}
+}
 
 // A WeakSight is a Sight for caches, which do not count the memory of rules. It does not keep the identity alive.
 type WeakSight struct {
@@ -69,10 +72,10 @@ func (s Sight) SeesAll() bool { return s.Rules == Rules{} }
 
 // Sees reports whether an entry is visible.
 func (s Sight) Sees(n Names) bool {
-	if s.Services != "" && n.Service != "" && !s.id.May(acl.Service, n.Service, acl.Read) {
+	if s.Services != "" && n.Service != "" && !s.id.May(aclrules.Service, n.Service, aclrules.Read) {
 		return false
 	}
-	return s.Nodes == "" || s.id.May(acl.Node, n.Node, acl.Read)
+	return s.Nodes == "" || s.id.May(aclrules.Node, n.Node, aclrules.Read)
 }
 
 // Members are the names of a list's entries. A change of health leaves them as they are, and so evaluates no rules.
@@ -110,7 +113,7 @@ func Count(counters sorted.Map[int], added map[string]int) sorted.Map[int] {
 // more tokens share it. It evaluates each spelling of a service, and is meant for the members of a single one.
 func (m Members) Narrow(s Sight) Sight {
 	for service := range m.services.All() {
-		if !s.id.May(acl.Service, service, acl.Read) {
+		if !s.id.May(aclrules.Service, service, aclrules.Read) {
 			return s
 		}
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // openPassive opens a passive agent, which is closed when the test ends.
@@ -209,7 +210,7 @@ func TestEntriesAwaitVerification(t *testing.T) {
 		mustMirror(t, a, webWith(api.HealthPassing))
 		a.SetPassive(false)
 		claims := &Claims{}
-		claims.Add(acl.Service, "web", acl.Write)
+		claims.Add(aclrules.Service, "web", aclrules.Write)
 		if err := a.RemoveService(t.Context(), "web", &Caller{Claims: claims}); err != nil {
 			t.Fatal(err)
 		}

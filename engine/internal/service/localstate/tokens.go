@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -123,22 +124,22 @@ func (a *Agent) findUnpermitted() (map[key]denial, error) {
 	type entry struct {
 		key      key
 		token    token
-		resource acl.Resource
+		resource aclrules.Resource
 		name     string
 	}
 	bySecret := map[string][]entry{}
 	add := func(e entry) { bySecret[e.token.secret] = append(bySecret[e.token.secret], e) }
 	a.mu.Lock()
 	for id, s := range a.mu.services {
-		add(entry{serviceKey(id), a.serviceTokenLocked(id), acl.Service, s.def.Service})
+		add(entry{serviceKey(id), a.serviceTokenLocked(id), aclrules.Service, s.def.Service})
 	}
 	for id, c := range a.mu.checks {
 		switch s := a.mu.services[c.def.ServiceID]; {
 		case c.token == "":
 		case s == nil:
-			add(entry{checkKey(id), entryToken(c.token, c.configured), acl.Node, a.cfg.Node})
+			add(entry{checkKey(id), entryToken(c.token, c.configured), aclrules.Node, a.cfg.Node})
 		default:
-			add(entry{checkKey(id), entryToken(c.token, c.configured), acl.Service, s.def.Service})
+			add(entry{checkKey(id), entryToken(c.token, c.configured), aclrules.Service, s.def.Service})
 		}
 	}
 	a.mu.Unlock()
@@ -150,7 +151,7 @@ func (a *Agent) findUnpermitted() (map[key]denial, error) {
 			return nil, err
 		}
 		for _, e := range entries {
-			if err := cmp.Or(err, id.Check(e.resource, e.name, acl.Write)); err != nil {
+			if err := cmp.Or(err, id.Check(e.resource, e.name, aclrules.Write)); err != nil {
 				found[e.key] = denial{e.token, err}
 			}
 		}

@@ -22,7 +22,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // tokenLog is a catalog that records the token with which each entry was last written.
@@ -115,20 +117,20 @@ func (oneToken) ResolveToken(_ context.Context, secret string) (*acl.Identity, e
 }
 
 func TestInsufficientTokensAreReported(t *testing.T) {
-	for want, settings := range map[health.Kind]kv.Settings{
-		health.Services: {Founded: kv.Level9},
-		"":              {Founded: kv.Level9, Set: map[string]string{kv.SettingEnforceAgentTokens: "false"}},
+	for want, stored := range map[health.Kind]kv.Settings{
+		health.Services: {Founded: formatlevel.V9},
+		"":              {Founded: formatlevel.V9, Set: map[string]string{settings.EnforceAgentTokens: "false"}},
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			const good = `{"name": "good", "token": "valid"}`
-			a := start(t, newMemory(t), Config{ACLs: oneToken{settings}, Definitions: definitions(good, `{"name": "bad", "token": "hunter2"}`)})
+			a := start(t, newMemory(t), Config{ACLs: oneToken{stored}, Definitions: definitions(good, `{"name": "bad", "token": "hunter2"}`)})
 			time.Sleep(compareEvery)
 			var got api.Problem
 			if found := a.Problems(); len(found) > 0 {
 				got = found[0]
 			}
 			if got.Kind != string(want) || strings.Contains(got.Why, `"bad"`) != (want != "") || strings.Contains(got.Why, "good") || strings.Contains(got.Why, "hunter2") {
-				t.Errorf("%+v: the problem is %+v, want one of kind %q", settings, got, want)
+				t.Errorf("%+v: the problem is %+v, want one of kind %q", stored, got, want)
 			}
 			must(t, a.SetDefinitions(t.Context(), definitions(good, `{"name": "bad", "token": "valid"}`)))
 			if found := a.Problems(); len(found) > 0 {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // During an outage, a client node accepts changes under the ACL settings that it assumes. The servers cannot
@@ -40,27 +41,27 @@ type claim struct {
 func (c claim) bytes() int { return 64 + len(c.Token) + len(c.Service) + len(c.Node) }
 
 func (c claim) check(id *acl.Identity) error {
-	access := acl.Write
+	access := aclrules.Write
 	if c.ReadOnly {
-		access = acl.Read
+		access = aclrules.Read
 	}
 	if c.Service != "" {
-		return id.Check(acl.Service, c.Service, access)
+		return id.Check(aclrules.Service, c.Service, access)
 	}
-	return id.Check(acl.Node, c.Node, access)
+	return id.Check(aclrules.Node, c.Node, access)
 }
 
 // Claims are the permissions that one request needs. The zero value is ready, and a nil *Claims records nothing.
 type Claims struct{ all []claim }
 
 // Add records a permission on a node or a service.
-func (c *Claims) Add(resource acl.Resource, name string, access acl.Access) {
+func (c *Claims) Add(resource aclrules.Resource, name string, access aclrules.Access) {
 	switch {
 	case c == nil:
-	case resource == acl.Service:
-		c.all = append(c.all, claim{Service: name, ReadOnly: access == acl.Read})
+	case resource == aclrules.Service:
+		c.all = append(c.all, claim{Service: name, ReadOnly: access == aclrules.Read})
 	default:
-		c.all = append(c.all, claim{Node: name, ReadOnly: access == acl.Read})
+		c.all = append(c.all, claim{Node: name, ReadOnly: access == aclrules.Read})
 	}
 }
 

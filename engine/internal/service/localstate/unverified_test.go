@@ -19,11 +19,12 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/servicedef"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 func claiming(token string) *Caller {
 	by := &Caller{Token: token, Claims: &Claims{}}
-	by.Claims.Add(acl.Service, "app", acl.Write)
+	by.Claims.Add(aclrules.Service, "app", aclrules.Write)
 	return by
 }
 

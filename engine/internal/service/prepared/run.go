@@ -25,6 +25,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // Runner executes queries at a node.
@@ -102,7 +103,7 @@ func (r *Runner) Run(ctx context.Context, c acl.ReadableCatalog, a *Request) (*a
 		return nil, err
 	}
 	result := &api.QueryResult{Service: q.Service.Service, Nodes: limited(found, a.Limit), DNS: q.DNS, Datacenter: r.Datacenter}
-	if len(found) > 0 || !c.ID.May(acl.Service, q.Service.Service, acl.Read) { // do not fail over without permission, because another datacenter may have no ACLs
+	if len(found) > 0 || !c.ID.May(aclrules.Service, q.Service.Service, aclrules.Read) { // do not fail over without permission, because another datacenter may have no ACLs
 		return result, nil
 	}
 	f := &q.Service.Failover
@@ -184,7 +185,7 @@ func (r *Runner) instances(ctx context.Context, c acl.ReadableCatalog, service s
 
 func visible(c acl.ReadableCatalog, all []api.ServiceEntry) []api.ServiceEntry {
 	return acl.Visible(all, c.Hidden, func(e *api.ServiceEntry) bool {
-		return c.ID.May(acl.Node, e.Node.Node, acl.Read) && c.ID.May(acl.Service, e.Service.Service, acl.Read)
+		return c.ID.May(aclrules.Node, e.Node.Node, aclrules.Read) && c.ID.May(aclrules.Service, e.Service.Service, aclrules.Read)
 	})
 }
 
@@ -215,9 +216,9 @@ func From(c acl.ReadableCatalog, near, agent, address string) string {
 // nodeAt returns the first visible node with an address, or the empty string. Like a list of all nodes, it marks the
 // response as filtered if any node is hidden from the caller.
 func nodeAt(c acl.ReadableCatalog, address string) string {
-	if c.Hidden != nil && !c.ID.MayAll(acl.Node, "", acl.Read) {
+	if c.Hidden != nil && !c.ID.MayAll(aclrules.Node, "", aclrules.Read) {
 		for node := range c.All.NodeRows() {
-			if !c.ID.May(acl.Node, node.Name(), acl.Read) {
+			if !c.ID.May(aclrules.Node, node.Name(), aclrules.Read) {
 				c.Hidden()
 				break
 			}
@@ -231,7 +232,7 @@ func nodeAt(c acl.ReadableCatalog, address string) string {
 		candidates = c.All.NodesAt(ip)
 	}
 	for node := range candidates {
-		if c.ID.May(acl.Node, node.Name(), acl.Read) && node.Node().Address == address {
+		if c.ID.May(aclrules.Node, node.Name(), aclrules.Read) && node.Node().Address == address {
 			return node.Name()
 		}
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // A keyScope is a topic of keys as some tokens may read it.
@@ -27,7 +28,7 @@ type keyScope struct {
 func scopeFor(name viewproto.Topic, who *acl.Identity) (keyScope, bool) {
 	scope := keyScope{Topic: name}
 	if name.Kind == viewproto.Key {
-		return scope, who.May(acl.Key, name.Name, acl.Read)
+		return scope, who.May(aclrules.Key, name.Name, aclrules.Read)
 	}
 	filter, err := acl.FilterKeys(who, name.Name)
 	scope.rules = filter.Fingerprint()

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists/liststest"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // A receiver is a feed with what its client node holds.
@@ -66,7 +67,7 @@ func TestStreamsEqualListsFromScratch(t *testing.T) {
 			for id, sub := range s.subscriptions {
 				var visible []sorted.Entry[*viewproto.Item]
 				for _, one := range all {
-					if sub.who.May(acl.Node, one.Node.Name(), acl.Read) && sub.who.May(acl.Service, one.Service.Name(), acl.Read) {
+					if sub.who.May(aclrules.Node, one.Node.Name(), aclrules.Read) && sub.who.May(aclrules.Service, one.Service.Name(), aclrules.Read) {
 						visible = append(visible, sorted.Entry[*viewproto.Item]{Key: one.Key, Value: viewproto.NewItem(&one)})
 					}
 				}

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
@@ -218,7 +219,7 @@ func (s *server) answer(q *views.Query) keyAnswer {
 	who, _ := s.Holder(s.ctx, acl.HashSecret(q.Secret))
 	read := kv.Query{Kind: kv.QueryList, Key: q.Topic.Name}
 	if q.Topic.Kind == viewproto.Key {
-		if !who.May(acl.Key, read.Key, acl.Read) {
+		if !who.May(aclrules.Key, read.Key, aclrules.Read) {
 			return keyAnswer{}
 		}
 		read.Kind = kv.QueryGet
@@ -227,7 +228,7 @@ func (s *server) answer(q *views.Query) keyAnswer {
 	want := keyAnswer{index: all.Index}
 	for _, e := range all.Entries {
 		switch {
-		case !who.May(acl.Key, e.Key, acl.Read):
+		case !who.May(aclrules.Key, e.Key, aclrules.Read):
 			want.hidden = true
 		case q.Topic.Kind == viewproto.Names:
 			want.entries = append(want.entries, kv.Entry{Key: e.Key})

@@ -177,7 +177,7 @@ func Unparsable(steps []agentapi.Step) []problem.Error {
 
 // problemsOf converts an error of package provision to a problem at the index of its step. It returns nil for a nil error.
 func problemsOf(steps []agentapi.Step, err error) []problem.Error {
-	refused, ok := errors.AsType[*agentapi.Error](err)
+	refused, ok := errors.AsType[*problem.Cause](err)
 	if !ok {
 		return nil
 	}

@@ -33,7 +33,7 @@ import (
 // concurrently.
 type Builder struct {
 	client *compute.Client
-	place  Place
+	place  model.Place
 	// bake provisions the temporary machine. It is ssh.Bake except in tests.
 	bake func(context.Context, ssh.Node, ssh.Access, ssh.BakeInputs, func(string)) (string, error)
 	// killed skips the cleanup after the context is canceled. Tests set it to simulate a killed process.
@@ -70,15 +70,15 @@ func (p *Platform) Builder() *Builder {
 }
 
 // config describes the build machine as a single-node cluster.
-func (b *Builder) config(r ImageSpec, o BuildMachine) Config {
-	return Config{Place: b.place, Machines: Machines{
-		Nodes: map[string]Node{r.Name: {Zone: o.Zone, Subnetwork: o.Subnetwork}}, Network: o.Network, MachineType: o.MachineType,
+func (b *Builder) config(r model.ImageSpec, o BuildMachine) model.Config {
+	return model.Config{Place: b.place, Machines: model.Machines{
+		Nodes: map[string]machines.Node{r.Name: {Zone: o.Zone, Subnetwork: o.Subnetwork}}, Network: o.Network, MachineType: o.MachineType,
 		Image: r.Source, BootDisk: o.DiskType, BootSizeGB: r.SizeGB, Tags: o.Tags, External: o.External, SSHVia: o.SSHVia, User: o.User, OSLogin: o.OSLogin, KMSKey: o.KMSKey,
 	}}.WithDefaults()
 }
 
 // platform returns a platform for the lookups and the route of a build machine with this configuration.
-func (b *Builder) platform(cfg Config) *Platform {
+func (b *Builder) platform(cfg model.Config) *Platform {
 	return &Platform{site: &site{client: b.client}, cfg: cfg}
 }
 
@@ -88,7 +88,7 @@ func (b *Builder) ViaNotice(o BuildMachine) *problem.Error {
 }
 
 // check validates the configuration without calling the API.
-func (b *Builder) check(r ImageSpec, o BuildMachine) (Config, error) {
+func (b *Builder) check(r model.ImageSpec, o BuildMachine) (model.Config, error) {
 	var all model.Problems
 	all.Add(r.Validate())
 	cfg := b.config(r, o)
@@ -116,14 +116,14 @@ func (b *Builder) check(r ImageSpec, o BuildMachine) (Config, error) {
 const cannotBake = "the image cannot be created on Compute Engine"
 
 // Preflight checks that the image can be built in the project, and returns all problems that it finds.
-func (b *Builder) Preflight(ctx context.Context, r ImageSpec, o BuildMachine, binary string) error {
+func (b *Builder) Preflight(ctx context.Context, r model.ImageSpec, o BuildMachine, binary string) error {
 	cfg, err := b.check(r, o)
 	if err != nil {
 		return err
 	}
 	f := &preflightRun{p: b.platform(cfg), ctx: ctx, baking: true,
 		c: platform.Cluster{Name: r.Name, Nodes: []platform.Node{{Name: r.Name, Client: true}}}} // it has only a boot disk
-	var there *Image
+	var there *model.Image
 	f.start(func() (err error) {
 		there, err = b.client.FindImage(ctx, r.Image())
 		return compute.WithAdvice("image "+r.Image(), err)
@@ -157,7 +157,7 @@ func (b *Builder) Preflight(ctx context.Context, r ImageSpec, o BuildMachine, bi
 }
 
 // Skipped returns a warning that names what Preflight could not read, or none. Preflight must have passed.
-func (b *Builder) Skipped(ctx context.Context, r ImageSpec, o BuildMachine) []problem.Error {
+func (b *Builder) Skipped(ctx context.Context, r model.ImageSpec, o BuildMachine) []problem.Error {
 	cfg := b.config(r, o)
 	p := b.platform(cfg)
 	actions := []model.Action{{Do: model.CreateInstance, Instance: b.machine(cfg, r)}}
@@ -167,29 +167,29 @@ func (b *Builder) Skipped(ctx context.Context, r ImageSpec, o BuildMachine) []pr
 	return skips.notices()
 }
 
-func notOurs(i Image) error {
+func notOurs(i model.Image) error {
 	return &problem.Cause{What: "image " + i.Name, Err: fmt.Errorf("%w: it was not built from this configuration", model.ErrTaken), Next: "Use another name, or delete that image. It was not modified."}
 }
 
 // Find returns the named image, or nil if it does not exist.
-func (b *Builder) Find(ctx context.Context, name string) (*Image, error) {
+func (b *Builder) Find(ctx context.Context, name string) (*model.Image, error) {
 	i, err := b.client.FindImage(ctx, name)
 	return i, compute.WithAdvice("image "+name, err)
 }
 
 // Bake builds the image or adopts an existing one. In both cases the image gets a new random owner ID, which Delete
 // requires.
-func (b *Builder) Bake(ctx context.Context, r ImageSpec, with BuildInputs, progress func(string)) (Image, error) {
+func (b *Builder) Bake(ctx context.Context, r model.ImageSpec, with BuildInputs, progress func(string)) (model.Image, error) {
 	cfg, err := b.check(r, with.Machine)
 	if err != nil {
-		return Image{}, err
+		return model.Image{}, err
 	}
 	there, err := b.awaitImage(ctx, r)
 	if err != nil {
-		return Image{}, err
+		return model.Image{}, err
 	}
 	if err := b.sweep(ctx, r.Name, with.Machine.Zone, progress); err != nil {
-		return Image{}, err
+		return model.Image{}, err
 	}
 	ownerID := b.newID()
 	if there != nil {
@@ -202,28 +202,28 @@ func (b *Builder) Bake(ctx context.Context, r ImageSpec, with BuildInputs, progr
 			return compute.WithAdvice("adopt image "+is.Name+"", b.client.LabelImage(ctx, is, r.LabelsFor(ownerID)))
 		})
 		if err != nil {
-			return Image{}, err
+			return model.Image{}, err
 		}
 		return b.mustFind(ctx, r)
 	}
 	path, source, err := b.client.ResolveImage(ctx, r.Source)
 	if err != nil {
-		return Image{}, compute.WithAdvice("image "+r.Source, err)
+		return model.Image{}, compute.WithAdvice("image "+r.Source, err)
 	}
 	machine := b.machine(cfg, r)
 	machine.Image = path
 	err = b.build(ctx, cfg, r, machine, with, model.PathOf(source.GetSelfLink(), b.place.Project), ownerID, progress)
 	if b.killed && ctx.Err() != nil {
-		return Image{}, errors.Join(err, context.Cause(ctx))
+		return model.Image{}, errors.Join(err, context.Cause(ctx))
 	}
 	// Delete the machine even if the build failed or was canceled.
 	rest, cancel := context.WithTimeout(context.WithoutCancel(ctx), sweepBound)
 	defer cancel()
 	if sweepErr := b.sweep(rest, r.Name, with.Machine.Zone, progress); sweepErr != nil {
-		return Image{}, errors.Join(err, sweepErr)
+		return model.Image{}, errors.Join(err, sweepErr)
 	}
 	if err != nil {
-		return Image{}, cfg.WithSudoAdvice(model.WithOtherWays(err))
+		return model.Image{}, cfg.WithSudoAdvice(model.WithOtherWays(err))
 	}
 	return b.mustFind(ctx, r)
 }
@@ -241,7 +241,7 @@ func randomID() string {
 const randomIDLength = 13
 
 // machine returns the instance on which the image is built.
-func (b *Builder) machine(cfg Config, r ImageSpec) model.Instance {
+func (b *Builder) machine(cfg model.Config, r model.ImageSpec) model.Instance {
 	n := cfg.Nodes[r.Name]
 	return model.Instance{
 		Name: model.FitName(model.BakePrefix+r.Name, model.MaxName-randomIDLength-1) + "-" + b.newID(), Zone: n.Zone, MachineType: n.MachineType, Image: n.Image,
@@ -252,7 +252,7 @@ func (b *Builder) machine(cfg Config, r ImageSpec) model.Instance {
 }
 
 // build creates and provisions the build machine, and creates the image from its boot disk.
-func (b *Builder) build(ctx context.Context, cfg Config, r ImageSpec, m model.Instance, in BuildInputs, source, ownerID string, progress func(string)) error {
+func (b *Builder) build(ctx context.Context, cfg model.Config, r model.ImageSpec, m model.Instance, in BuildInputs, source, ownerID string, progress func(string)) error {
 	if project, err := b.client.GetProject(ctx); err == nil && cfg.OverridesOSLogin(compute.EnablesOSLogin(project)) {
 		progress("machine " + m.Name + " disables the project's OS Login; set os_login to use it")
 	}
@@ -290,20 +290,20 @@ func (b *Builder) build(ctx context.Context, cfg Config, r ImageSpec, m model.In
 }
 
 // mustFind returns the image of r, or an error if it does not exist.
-func (b *Builder) mustFind(ctx context.Context, r ImageSpec) (Image, error) {
+func (b *Builder) mustFind(ctx context.Context, r model.ImageSpec) (model.Image, error) {
 	i, err := b.client.FindImage(ctx, r.Image())
 	switch {
 	case err != nil:
-		return Image{}, compute.WithAdvice("image "+r.Image(), err)
+		return model.Image{}, compute.WithAdvice("image "+r.Image(), err)
 	case i == nil:
-		return Image{}, &problem.Cause{What: "image " + r.Image(), Err: fmt.Errorf("%w: it was deleted immediately after its creation", model.ErrNotFound), Next: "Apply again."}
+		return model.Image{}, &problem.Cause{What: "image " + r.Image(), Err: fmt.Errorf("%w: it was deleted immediately after its creation", model.ErrNotFound), Next: "Apply again."}
 	}
 	return *i, nil
 }
 
 // awaitImage returns the image of r if it is ready, or nil if it does not exist. It deletes a failed image, and waits for
 // one that is being created or deleted.
-func (b *Builder) awaitImage(ctx context.Context, r ImageSpec) (*Image, error) {
+func (b *Builder) awaitImage(ctx context.Context, r model.ImageSpec) (*model.Image, error) {
 	const patience = 15 * time.Minute
 	give := time.Now().Add(patience)
 	for pause := b.client.InitialBackoff; ; pause = min(pause*2, 5*time.Second) {
@@ -353,7 +353,7 @@ func (b *Builder) sweep(ctx context.Context, recipe, zone string, progress func(
 			for _, stage := range t.Stages {
 				for _, a := range stage {
 					progress(strings.TrimSpace(a.Line("")))
-					err := b.retryConflicts(ctx, func() error { return b.client.Act(ctx, Config{}, a) })
+					err := b.retryConflicts(ctx, func() error { return b.client.Act(ctx, model.Config{}, a) })
 					if err != nil && !model.IsStale(err) { // after a stale error, the next round observes the outcome
 						failed.Add(compute.WithAdvice(string(a.Do)+" "+a.Name, err))
 					}
@@ -395,8 +395,8 @@ func (b *Builder) retryConflicts(ctx context.Context, try func() error) error {
 }
 
 // Change sets the image's family and labels to those of r.
-func (b *Builder) Change(ctx context.Context, r ImageSpec, progress func(string)) (Image, error) {
-	var i Image
+func (b *Builder) Change(ctx context.Context, r model.ImageSpec, progress func(string)) (model.Image, error) {
+	var i model.Image
 	err := b.retryConflicts(ctx, func() (err error) {
 		i, err = b.change(ctx, r, progress)
 		return err
@@ -404,7 +404,7 @@ func (b *Builder) Change(ctx context.Context, r ImageSpec, progress func(string)
 	return i, err
 }
 
-func (b *Builder) change(ctx context.Context, r ImageSpec, progress func(string)) (Image, error) {
+func (b *Builder) change(ctx context.Context, r model.ImageSpec, progress func(string)) (model.Image, error) {
 	i, err := b.mustFind(ctx, r)
 	if err != nil {
 		return i, err

@@ -27,7 +27,7 @@ import (
 )
 
 var (
-	testImageSpec    = ImageSpec{Name: "base", Source: modeltest.Debian, Family: "base", Steps: []agentapi.Step{{Name: "packages", Shell: &agentapi.ShellStep{Script: "true"}}}}
+	testImageSpec    = model.ImageSpec{Name: "base", Source: modeltest.Debian, Family: "base", Steps: []agentapi.Step{{Name: "packages", Shell: &agentapi.ShellStep{Script: "true"}}}}
 	testBuildMachine = BuildMachine{Zone: "us-east4-a", MachineType: "e2-medium", Network: "default", User: "ops", OSLogin: true, KMSKey: emulator.Key}
 )
 
@@ -46,7 +46,7 @@ func (c *cloud) builder(bake func(context.Context, ssh.Node, ssh.Access, ssh.Bak
 	return b
 }
 
-func (c *cloud) bake() Image {
+func (c *cloud) bake() model.Image {
 	c.t.Helper()
 	i, err := c.builder(baked(nil)).Bake(c.t.Context(), testImageSpec, BuildInputs{Machine: testBuildMachine}, func(string) {})
 	if err != nil {
@@ -186,21 +186,23 @@ func TestBakePreflight(t *testing.T) {
 		t.Error(err)
 	}
 	for name, tc := range map[string]struct {
-		change func(*ImageSpec, *BuildMachine)
+		change func(*model.ImageSpec, *BuildMachine)
 		want   []string
 	}{
-		"every field is invalid": {func(r *ImageSpec, o *BuildMachine) {
-			*r = ImageSpec{Name: "Base", Source: "Debian", Family: "-", Labels: map[string]string{"holdfast-x": "", "A": "b"}}
+		"every field is invalid": {func(r *model.ImageSpec, o *BuildMachine) {
+			*r = model.ImageSpec{Name: "Base", Source: "Debian", Family: "-", Labels: map[string]string{"holdfast-x": "", "A": "b"}}
 			*o = BuildMachine{Network: "default", Tags: []string{"A"}}
 		}, []string{`name "Base"`, `source image "Debian"`, `family "-"`, "holdfast-x", `label "A"`, "zone", "machine type", "user", `tag "A"`}},
-		"too long":     {func(r *ImageSpec, _ *BuildMachine) { r.Name = strings.Repeat("a", model.MaxSpecName+1) }, []string{"up to 52"}},
-		"zone":         {func(_ *ImageSpec, o *BuildMachine) { o.Zone = "us-east9-z" }, []string{"zone us-east9-z: it does not exist"}},
-		"machine type": {func(_ *ImageSpec, o *BuildMachine) { o.MachineType = "z9-mega" }, []string{"machine type z9-mega in us-east4-a"}},
-		"source":       {func(r *ImageSpec, _ *BuildMachine) { r.Source = "projects/debian-cloud/global/images/family/debian-1" }, []string{"debian-1"}},
-		"network":      {func(_ *ImageSpec, o *BuildMachine) { o.Network = "none" }, []string{"network none"}},
-		"subnetwork":   {func(_ *ImageSpec, o *BuildMachine) { o.Network, o.Subnetwork = "", "none" }, []string{"subnetwork none: "}},
-		"type of disk": {func(_ *ImageSpec, o *BuildMachine) { o.DiskType = "floppy" }, []string{"floppy"}},
-		"no network":   {func(_ *ImageSpec, o *BuildMachine) { o.Network = "" }, []string{"network"}},
+		"too long":     {func(r *model.ImageSpec, _ *BuildMachine) { r.Name = strings.Repeat("a", model.MaxSpecName+1) }, []string{"up to 52"}},
+		"zone":         {func(_ *model.ImageSpec, o *BuildMachine) { o.Zone = "us-east9-z" }, []string{"zone us-east9-z: it does not exist"}},
+		"machine type": {func(_ *model.ImageSpec, o *BuildMachine) { o.MachineType = "z9-mega" }, []string{"machine type z9-mega in us-east4-a"}},
+		"source": {func(r *model.ImageSpec, _ *BuildMachine) {
+			r.Source = "projects/debian-cloud/global/images/family/debian-1"
+		}, []string{"debian-1"}},
+		"network":      {func(_ *model.ImageSpec, o *BuildMachine) { o.Network = "none" }, []string{"network none"}},
+		"subnetwork":   {func(_ *model.ImageSpec, o *BuildMachine) { o.Network, o.Subnetwork = "", "none" }, []string{"subnetwork none: "}},
+		"type of disk": {func(_ *model.ImageSpec, o *BuildMachine) { o.DiskType = "floppy" }, []string{"floppy"}},
+		"no network":   {func(_ *model.ImageSpec, o *BuildMachine) { o.Network = "" }, []string{"network"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			r, o := testImageSpec, testBuildMachine
@@ -213,12 +215,12 @@ func TestBakePreflight(t *testing.T) {
 			}
 		})
 	}
-	for want, change := range map[error]func(*ImageSpec, *BuildMachine){
-		errArch: func(r *ImageSpec, _ *BuildMachine) {
+	for want, change := range map[error]func(*model.ImageSpec, *BuildMachine){
+		errArch: func(r *model.ImageSpec, _ *BuildMachine) {
 			r.Source = "projects/debian-cloud/global/images/family/debian-13-arm64"
 		},
-		errImageLarge: func(r *ImageSpec, _ *BuildMachine) { r.SizeGB = 5 },
-		errRegion: func(_ *ImageSpec, o *BuildMachine) {
+		errImageLarge: func(r *model.ImageSpec, _ *BuildMachine) { r.SizeGB = 5 },
+		errRegion: func(_ *model.ImageSpec, o *BuildMachine) {
 			o.Subnetwork = "projects/" + modeltest.Project + "/regions/us-west2/subnetworks/default"
 		},
 	} {
@@ -241,11 +243,11 @@ func TestImageName(t *testing.T) {
 	if len(name) != len("base-")+model.FingerprintLength || !model.NamePattern.MatchString(name) {
 		t.Error(name)
 	}
-	for what, change := range map[string]func(*ImageSpec){
-		"source":  func(r *ImageSpec) { r.Source += "x" },
-		"size":    func(r *ImageSpec) { r.SizeGB = 20 },
-		"steps":   func(r *ImageSpec) { r.Steps = append(slices.Clone(r.Steps), agentapi.Step{Name: "x"}) },
-		"trigger": func(r *ImageSpec) { r.Triggers = map[string]string{"version": "2"} },
+	for what, change := range map[string]func(*model.ImageSpec){
+		"source":  func(r *model.ImageSpec) { r.Source += "x" },
+		"size":    func(r *model.ImageSpec) { r.SizeGB = 20 },
+		"steps":   func(r *model.ImageSpec) { r.Steps = append(slices.Clone(r.Steps), agentapi.Step{Name: "x"}) },
+		"trigger": func(r *model.ImageSpec) { r.Triggers = map[string]string{"version": "2"} },
 	} {
 		r := testImageSpec
 		if change(&r); r.Image() == name {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
@@ -35,8 +36,8 @@ func (c *cloud) machines() map[string]string {
 // reject a plan that only set the type.
 func TestAnotherSeries(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	of := func(kind string) func(*Config) {
-		return func(cfg *Config) { cfg.MachineType, cfg.Stores = kind, []DiskKind{{Type: "pd-ssd"}} }
+	of := func(kind string) func(*model.Config) {
+		return func(cfg *model.Config) { cfg.MachineType, cfg.Stores = kind, []machines.Disk{{Type: "pd-ssd"}} }
 	}
 	c.ensure(c.open(of("n2-standard-4")), modeltest.Cluster())
 	ids, before := c.ids(), c.machines()
@@ -65,11 +66,11 @@ func TestAnotherSeries(t *testing.T) {
 // it stays TERMINATED or deleted.
 func TestRefusedChange(t *testing.T) {
 	no := &emulator.HTTPError{Status: 400, Reason: "invalid", Message: "No."}
-	larger := func(cfg *Config) { cfg.MachineType = "c3-standard-8" }
-	other := func(cfg *Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-13" }
+	larger := func(cfg *model.Config) { cfg.MachineType = "c3-standard-8" }
+	other := func(cfg *model.Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-13" }
 	for _, tc := range []struct {
 		name   string
-		change func(*Config)
+		change func(*model.Config)
 		fault  emulator.Fault
 		want   error
 	}{
@@ -105,7 +106,7 @@ func TestRefusedWhileStopped(t *testing.T) {
 		return g.instances.Stop(ctx, &computepb.StopInstanceRequest{Project: modeltest.Project, Zone: "us-east4-a", Instance: "orders-a", RequestId: id})
 	})
 	c.Inject(emulator.Fault{Method: "compute.instances.setMachineType", HTTP: &emulator.HTTPError{Status: 400, Reason: "invalid", Message: "No."}})
-	if _, err := c.open(func(cfg *Config) { cfg.MachineType = "c3-standard-8" }).Ensure(t.Context(), modeltest.Cluster("a"), nil); !errors.Is(err, model.ErrInvalid) {
+	if _, err := c.open(func(cfg *model.Config) { cfg.MachineType = "c3-standard-8" }).Ensure(t.Context(), modeltest.Cluster("a"), nil); !errors.Is(err, model.ErrInvalid) {
 		t.Errorf("%v", err)
 	}
 	if diff := cmp.Diff(before, c.machines()); diff != "" {
@@ -118,14 +119,14 @@ func TestRefusedWhileStopped(t *testing.T) {
 func TestImpossibleChange(t *testing.T) {
 	for _, tc := range []struct {
 		name   string
-		change func(*Config)
+		change func(*model.Config)
 		want   error
 	}{
-		{"a type that the zone does not have", func(cfg *Config) { cfg.MachineType = "c3-standard-5" }, errMachineType},
-		{"a series that does not support the disks", func(cfg *Config) { cfg.MachineType = "c4-standard-4" }, hardware.ErrDiskUnsupported},
-		{"a missing image", func(cfg *Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-99" }, model.ErrNotFound},
-		{"another CPU architecture", func(cfg *Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-13-arm64" }, errArch},
-		{"more vCPUs than the quota allows", func(cfg *Config) { cfg.MachineType = "c3-standard-88" }, model.ErrQuota},
+		{"a type that the zone does not have", func(cfg *model.Config) { cfg.MachineType = "c3-standard-5" }, errMachineType},
+		{"a series that does not support the disks", func(cfg *model.Config) { cfg.MachineType = "c4-standard-4" }, hardware.ErrDiskUnsupported},
+		{"a missing image", func(cfg *model.Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-99" }, model.ErrNotFound},
+		{"another CPU architecture", func(cfg *model.Config) { cfg.Image = "projects/debian-cloud/global/images/family/debian-13-arm64" }, errArch},
+		{"more vCPUs than the quota allows", func(cfg *model.Config) { cfg.MachineType = "c3-standard-88" }, model.ErrQuota},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCloud(t, emulator.Config{})
@@ -156,7 +157,7 @@ func TestZoneWithoutCapacity(t *testing.T) {
 	if _, err := ensureAll(t.Context(), c.open(), cl, nil); !errors.Is(err, model.ErrExhausted) {
 		t.Fatal(err)
 	}
-	other := c.open(func(cfg *Config) { cfg.Nodes = map[string]Node{"a": {Zone: "us-central1-a"}} })
+	other := c.open(func(cfg *model.Config) { cfg.Nodes = map[string]machines.Node{"a": {Zone: "us-central1-a"}} })
 	c.ensure(other, cl)
 	c.settled(other, cl)
 	for _, d := range c.project().Disks {
@@ -170,7 +171,7 @@ func TestZoneWithoutCapacity(t *testing.T) {
 func TestDiskTypeChangesByServer(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	of := func(kind string) *Platform {
-		return c.open(func(cfg *Config) { cfg.Stores = []DiskKind{{Type: kind}} })
+		return c.open(func(cfg *model.Config) { cfg.Stores = []machines.Disk{{Type: kind}} })
 	}
 	two := modeltest.Cluster()
 	two.Nodes = two.Nodes[:2]

@@ -14,6 +14,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
@@ -22,9 +23,9 @@ import (
 // TestClient checks that a client's machine has only a boot disk, and keeps its address when it is recreated.
 func TestClient(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	p := c.open(func(cfg *Config) {
+	p := c.open(func(cfg *model.Config) {
 		cfg.Nodes = maps.Clone(cfg.Nodes)
-		cfg.Nodes["d"] = Node{Zone: "us-west2-a"}
+		cfg.Nodes["d"] = machines.Node{Zone: "us-west2-a"}
 	})
 	cluster := modeltest.Cluster("a", "b", "c")
 	cluster.Nodes = append(cluster.Nodes, platform.Node{Name: "d", Client: true})

@@ -9,28 +9,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 )
 
-// Callers configure the platform and receive its results with these types of package model.
-type (
-	Config    = model.Config
-	Place     = model.Place
-	API       = model.API
-	Connected = model.Connected
-	Machines  = model.Machines
-	Node      = model.Node
-	DiskKind  = model.DiskKind
-	Found     = model.Found
-	ImageSpec = model.ImageSpec
-	Image     = model.Image
-
-	ExternalCredentials = model.ExternalCredentials
-)
-
-// Callers distinguish these error classes of package model.
-var (
-	ErrTaken     = model.ErrTaken
-	ErrTemporary = model.ErrTemporary
-)
-
 // NetworkTag returns the network tag of all machines of a cluster.
 func NetworkTag(cluster string) string { return model.NetworkTag(cluster) }
 

@@ -53,12 +53,12 @@ func TestDriftIsRepaired(t *testing.T) {
 		c.ensure(p, cl)
 		c.settled(p, cl)
 	}
-	repaired(c.open(func(c *Config) { c.Scopes, c.BootSizeGB = []string{model.DefaultScope + ".read-only"}, 20 }),
+	repaired(c.open(func(c *model.Config) { c.Scopes, c.BootSizeGB = []string{model.DefaultScope + ".read-only"}, 20 }),
 		"change firewall rule holdfast-orders-nodes (protocols: udp → tcp, udp; source tags: web → holdfast-orders)",
 		"change firewall rule holdfast-orders-ssh (source tags: bastion → (none))",
 		"node a: set scheduling orders-a (automatic restart: false → true)",
 		"node a: set auto-delete orders-a (boot disk: false → true)",
 		"node a: grow disk orders-a (10 → 20 GB)",
 		"node a: set service account orders-a (scopes: "+model.DefaultScope+" → "+model.DefaultScope+".read-only)")
-	repaired(c.open(func(c *Config) { c.BootDisk = "pd-ssd" }), "node a: delete machine orders-a (boot disk type: pd-balanced → pd-ssd)")
+	repaired(c.open(func(c *model.Config) { c.BootDisk = "pd-ssd" }), "node a: delete machine orders-a (boot disk type: pd-balanced → pd-ssd)")
 }

@@ -25,9 +25,9 @@ import (
 func pick[T any](r *rand.Rand, values ...T) T { return values[r.IntN(len(values))] }
 
 // randomNetwork returns a configuration of everything that the firewall rules depend on.
-func randomNetwork(r *rand.Rand) func(*Config) {
+func randomNetwork(r *rand.Rand) func(*model.Config) {
 	seed := r.Uint64()
-	return func(c *Config) {
+	return func(c *model.Config) {
 		r := rand.New(rand.NewPCG(seed, 0))
 		ranges := func() []string {
 			return pick(r, nil, []string{"192.0.2.1/32"}, []string{"192.0.2.2/32"}, []string{"192.0.2.1/32", "192.0.2.2/32"})
@@ -54,7 +54,7 @@ type flow struct {
 }
 
 // flowsOf returns the traffic that a configuration admits to every machine.
-func flowsOf(c Config) (all []flow) {
+func flowsOf(c model.Config) (all []flow) {
 	add := func(sources []string, protocol string, port int) {
 		for _, s := range sources {
 			all = append(all, flow{strings.TrimSuffix(s, "/32"), protocol, port})
@@ -226,7 +226,9 @@ func TestTriggers(t *testing.T) {
 		cl := modeltest.Cluster("a", "b")
 		cl.Nodes[0].Reboot = platform.Triggers{Cluster: platform.TriggerOf(step.all), Node: platform.TriggerOf(step.own)}
 		cl.Nodes[1].Reboot.Cluster = platform.TriggerOf(step.all)
-		p := c.open(func(c *Config) { c.Nodes["a"] = Node{Zone: "us-east4-a", RecreateTrigger: step.recreate} })
+		p := c.open(func(c *model.Config) {
+			c.Nodes["a"] = machines.Node{Zone: "us-east4-a", RecreateTrigger: step.recreate}
+		})
 		pending, err := p.Pending(t.Context(), cl)
 		if got := strings.TrimSpace(strings.Join(sortedKeys(pending), " ")); err != nil || got != step.boots {
 			t.Errorf("%+v: the plan is %q, %v", step, pending.Lines(), err)
@@ -291,7 +293,7 @@ func TestEntriesOfOtherTools(t *testing.T) {
 		for _, n := range r.Perm(20)[:count] {
 			entries[fmt.Sprint("key-", n)] = pick(r, "", "secret-1", "secret-2")
 		}
-		p := c.open(func(c *Config) {
+		p := c.open(func(c *model.Config) {
 			c.Labels = entries
 			c.Metadata = entries
 		})
@@ -330,7 +332,7 @@ func TestLabelsWithoutRecord(t *testing.T) {
 	})
 	c.settled(c.open(), cl)
 	cl.RetiredLabels = []string{"team"}
-	c.ensure(c.open(func(c *Config) { c.Labels = nil }), cl)
+	c.ensure(c.open(func(c *model.Config) { c.Labels = nil }), cl)
 	for _, d := range c.project().Disks {
 		if d.Labels["team"] != "" || d.Labels["foreign"] != "x" {
 			t.Errorf("%s has %v", d.Name, d.Labels)
@@ -354,7 +356,7 @@ func (c *cloud) editEntries(edit func(map[string]string)) {
 			model.Action{Do: model.SetMetadata, Name: i.Name, Instance: i})
 	}
 	for _, a := range actions {
-		if err := c.google().Act(c.t.Context(), Config{}, a); err != nil {
+		if err := c.google().Act(c.t.Context(), model.Config{}, a); err != nil {
 			c.t.Fatal(err)
 		}
 	}
@@ -367,7 +369,7 @@ func TestResourceTags(t *testing.T) {
 	c.ensure(c.open(), cl)
 	first := c.project().Instances[0].ID
 	tags := map[string]string{"tagKeys/1": "tagValues/2", "tagKeys/3": "tagValues/4"}
-	tagged := func(c *Config) { c.ResourceTags = tags }
+	tagged := func(c *model.Config) { c.ResourceTags = tags }
 	for _, permission := range []string{"compute.addresses.useInternal", "compute.instances.createTagBinding", "resourcemanager.tagValueBindings.create"} {
 		c.Deny(modeltest.Project, permission)
 		_, err := ensureAll(t.Context(), c.open(tagged), cl, nil)
@@ -390,7 +392,7 @@ func TestRebootIsSeparate(t *testing.T) {
 	c.ensure(c.open(), cl)
 	cl.Nodes[0].Reboot.Cluster = platform.TriggerOf("1")
 	var stops []platform.Stop
-	_, err := ensureAll(t.Context(), c.open(func(c *Config) { c.ServiceAccount = "" }), cl, func(s platform.Stop) error {
+	_, err := ensureAll(t.Context(), c.open(func(c *model.Config) { c.ServiceAccount = "" }), cl, func(s platform.Stop) error {
 		stops = append(stops, s)
 		return nil
 	})

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -329,7 +330,7 @@ func (p *Platform) placed(ctx context.Context, c platform.Cluster) (at *Platform
 	}
 	zones, unsure := p.cfg.Locate(c, have.Of(c.ID))
 	at = &Platform{site: p.site, cfg: p.cfg, hasMachines: p.hasMachines, progress: p.progress}
-	at.cfg.Nodes = map[string]Node{}
+	at.cfg.Nodes = map[string]machines.Node{}
 	for name, n := range p.cfg.Nodes {
 		n.Zone = cmp.Or(n.Zone, zones[name])
 		at.cfg.Nodes[name] = n

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
@@ -38,19 +39,19 @@ const (
 type deployment struct {
 	*cloud
 	want    spec.Cluster
-	changes []func(*Config)
+	changes []func(*model.Config)
 	agent   *clustertest.Agent
 	on      *reached
 	api     *google // for changes by other tools
 }
 
 // deploy creates a cluster with the given servers. If released is set, it creates the resources as release 0.2 did.
-func deploy(t *testing.T, project emulator.Config, released bool, servers []string, changes ...func(*Config)) *deployment {
+func deploy(t *testing.T, project emulator.Config, released bool, servers []string, changes ...func(*model.Config)) *deployment {
 	t.Helper()
 	return deployIn(t, newCloud, project, released, servers, changes...)
 }
 
-func deployIn(t *testing.T, start func(*testing.T, emulator.Config) *cloud, project emulator.Config, released bool, servers []string, changes ...func(*Config)) *deployment {
+func deployIn(t *testing.T, start func(*testing.T, emulator.Config) *cloud, project emulator.Config, released bool, servers []string, changes ...func(*model.Config)) *deployment {
 	t.Helper()
 	project.Zones = []string{"us-east4-a", "us-east4-b", "us-central1-a", "us-west2-a"}
 	d := &deployment{cloud: start(t, project), agent: &clustertest.Agent{}}
@@ -59,13 +60,13 @@ func deployIn(t *testing.T, start func(*testing.T, emulator.Config) *cloud, proj
 	t.Cleanup(agents.Close)
 	d.on, d.api = &reached{agent: agents.Listener.Addr().String()}, d.google()
 	d.want = spec.Cluster{Name: "orders", Location: spec.Location{Project: modeltest.Project, Cluster: "orders"},
-		Ports: modeltest.Cluster().Ports, Stores: []spec.Store{{SizeGB: 100}}, SideDiskGB: 25, Protected: true, Cloud: &Machines{}, Nodes: map[string]spec.Node{}}
+		Ports: modeltest.Cluster().Ports, Stores: []spec.Store{{SizeGB: 100}}, SideDiskGB: 25, Protected: true, Cloud: &model.Machines{}, Nodes: map[string]spec.Node{}}
 	for _, name := range servers {
 		d.want.Nodes[name] = spec.Node{Voter: true}
 	}
-	d.changes = append([]func(*Config){func(c *Config) {
+	d.changes = append([]func(*model.Config){func(c *model.Config) {
 		c.DeletionProtection, c.API.RetryFor = true, time.Millisecond
-		maps.DeleteFunc(c.Nodes, func(name string, _ Node) bool { return !slices.Contains(servers, name) })
+		maps.DeleteFunc(c.Nodes, func(name string, _ machines.Node) bool { return !slices.Contains(servers, name) })
 	}}, changes...)
 	p, cl := d.platform(), d.want.Platform(modeltest.ClusterID, "", nil)
 	cl.Ownership = &platform.Ownership{OwnerID: testOwnerID, Protected: true, Revision: 1}
@@ -91,7 +92,7 @@ func (d *deployment) engineIs(state string) {
 	d.agent.Set(func(s *agentapi.Status) { s.Engine.State = state })
 }
 
-func (d *deployment) platform(more ...func(*Config)) *Platform {
+func (d *deployment) platform(more ...func(*model.Config)) *Platform {
 	return d.openWith(d.on, slices.Concat(d.changes, more)...)
 }
 
@@ -168,13 +169,13 @@ func (d *deployment) relabel(edit func(map[string]string), resources ...string) 
 	for _, i := range l.Instances {
 		if i.Labels = model.With(i.Labels); slices.Contains(resources, "instances/"+i.Name) {
 			edit(i.Labels)
-			err = errors.Join(err, d.api.Act(d.t.Context(), Config{}, model.Action{Do: model.SetLabels, Name: i.Name, Instance: i}))
+			err = errors.Join(err, d.api.Act(d.t.Context(), model.Config{}, model.Action{Do: model.SetLabels, Name: i.Name, Instance: i}))
 		}
 	}
 	for _, disk := range l.Disks {
 		if disk.Labels = model.With(disk.Labels); slices.Contains(resources, "disks/"+disk.Name) {
 			edit(disk.Labels)
-			err = errors.Join(err, d.api.Act(d.t.Context(), Config{}, model.Action{Do: model.LabelDisks, Name: disk.Name, Disk: disk}))
+			err = errors.Join(err, d.api.Act(d.t.Context(), model.Config{}, model.Action{Do: model.LabelDisks, Name: disk.Name, Disk: disk}))
 		}
 	}
 	if err != nil {
@@ -198,8 +199,8 @@ func (d *deployment) harmless(what string) {
 	d.ForgetCalls()
 }
 
-func onSSD(c *Config) {
-	c.Nodes["a"] = Node{Zone: "us-east4-a", MachineType: "n2-standard-4", DataDisk: "local-ssd"}
+func onSSD(c *model.Config) {
+	c.Nodes["a"] = machines.Node{Zone: "us-east4-a", MachineType: "n2-standard-4", DataDisk: "local-ssd"}
 }
 
 // TestEvidenceSweep removes each label, hides each resource from its listing and fails each read, one at a time, with and
@@ -209,13 +210,13 @@ func TestEvidenceSweep(t *testing.T) {
 		name     string
 		released bool
 		servers  []string
-		changes  []func(*Config)
+		changes  []func(*model.Config)
 		short    bool
 	}{
 		{name: "one server of a release", released: true, servers: []string{"a"}, short: true},
 		{name: "one server", servers: []string{"a"}},
-		{name: "local SSD", released: true, servers: []string{"a"}, changes: []func(*Config){onSSD}},
-		{name: "three servers", servers: []string{"a", "b", "c"}, changes: []func(*Config){onSSD}},
+		{name: "local SSD", released: true, servers: []string{"a"}, changes: []func(*model.Config){onSSD}},
+		{name: "three servers", servers: []string{"a", "b", "c"}, changes: []func(*model.Config){onSSD}},
 	} {
 		if !tier.Has(tier.Long) && !layout.short {
 			continue
@@ -301,7 +302,7 @@ func TestEvidenceSweep(t *testing.T) {
 func (d *deployment) strike() {
 	d.t.Helper()
 	machine := model.Instance{Zone: "us-east4-a"}
-	err := errors.Join(d.api.Act(d.t.Context(), Config{}, model.Action{Do: model.DetachDisk, Name: "orders-a", Instance: machine, Attachment: model.Attachment{Device: model.DataRole(0)}}),
+	err := errors.Join(d.api.Act(d.t.Context(), model.Config{}, model.Action{Do: model.DetachDisk, Name: "orders-a", Instance: machine, Attachment: model.Attachment{Device: model.DataRole(0)}}),
 		d.api.removeDisk(d.t.Context(), machine.Zone, "orders-a-data-1"))
 	if err != nil {
 		d.t.Fatal(err)
@@ -314,7 +315,7 @@ func TestRebuildChecksFirst(t *testing.T) {
 	// The quota has no room for a second machine.
 	d := deploy(t, emulator.Config{Quota: map[string]float64{"C3_CPUS": 4, "INSTANCES": 1}}, false, []string{"a"})
 	d.strike()
-	refused := func(want error, changes ...func(*Config)) {
+	refused := func(want error, changes ...func(*model.Config)) {
 		t.Helper()
 		d.refuses(func() error { return d.rebuild(d.platform(changes...), testBackup) }, want)
 	}
@@ -325,11 +326,11 @@ func TestRebuildChecksFirst(t *testing.T) {
 	d.refuses(func() error { _, err := d.platform().Pending(t.Context(), d.cluster()); return err }, model.ErrUnconfirmed)
 	d.engineIs(agentapi.EngineFailed)
 	d.refuses(func() error { return d.rebuild(d.openWith(&reached{}, d.changes...), testBackup) }, model.ErrUnconfirmed)
-	refused(model.ErrNotFound, func(c *Config) { c.Image = modeltest.Debian + "0" })
-	refused(errMachineType, func(c *Config) { c.MachineType = "c3-standard-5" })
-	refused(model.ErrQuota, func(c *Config) { c.MachineType = "c3-standard-8" })
-	refused(model.ErrNotFound, func(c *Config) { c.Nodes["a"] = Node{Zone: "us-east4-a", Subnetwork: "none"} })
-	refused(model.ErrUnknownAccount, func(c *Config) { c.ServiceAccount = "nobody@holdfast-test.iam.gserviceaccount.com" })
+	refused(model.ErrNotFound, func(c *model.Config) { c.Image = modeltest.Debian + "0" })
+	refused(errMachineType, func(c *model.Config) { c.MachineType = "c3-standard-5" })
+	refused(model.ErrQuota, func(c *model.Config) { c.MachineType = "c3-standard-8" })
+	refused(model.ErrNotFound, func(c *model.Config) { c.Nodes["a"] = machines.Node{Zone: "us-east4-a", Subnetwork: "none"} })
+	refused(model.ErrUnknownAccount, func(c *model.Config) { c.ServiceAccount = "nobody@holdfast-test.iam.gserviceaccount.com" })
 	d.Deny(modeltest.Project, "iam.serviceAccounts.actAs")
 	refused(model.ErrPermission)
 	d.Deny(modeltest.Project)
@@ -371,7 +372,7 @@ func TestReplacementChecksFirst(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			d := deploy(t, tc.project, false, []string{"a"})
 			d.Deny(modeltest.Project, tc.denied)
-			p := d.platform(func(c *Config) { c.BootDisk, c.API.SkipPermissionCheck = "pd-ssd", tc.skip })
+			p := d.platform(func(c *model.Config) { c.BootDisk, c.API.SkipPermissionCheck = "pd-ssd", tc.skip })
 			replace := func() error { return p.Stop(t.Context(), d.cluster(), "a", nil) }
 			if tc.want != nil {
 				d.refuses(func() error { _, err := p.Stops(t.Context(), d.cluster(), nil); return err }, tc.want)
@@ -388,7 +389,7 @@ func TestPrivateImageIsCheckedFirst(t *testing.T) {
 	const project, use, list = "acme-images", "compute.images.useReadOnly", "compute.images.list"
 	private := emulator.PublicImage{Project: project, Name: "base-1", Family: "base", SizeGB: 10, Architecture: "X86_64", UEFI: true}
 	d := deploy(t, emulator.Config{Images: []emulator.PublicImage{private}}, false, []string{"a"})
-	p := d.platform(func(c *Config) { c.Image = "projects/" + project + "/global/images/family/base" })
+	p := d.platform(func(c *model.Config) { c.Image = "projects/" + project + "/global/images/family/base" })
 	replace := func() error { return p.Stop(t.Context(), d.cluster(), "a", nil) }
 	d.Deny(project, use)
 	d.refuses(replace, model.ErrPermission, use)
@@ -405,7 +406,7 @@ func TestPrivateImageIsCheckedFirst(t *testing.T) {
 func TestUnprovenDisk(t *testing.T) {
 	d := deploy(t, emulator.Config{}, true, []string{"a"})
 	const data = "disks/orders-a-data-1"
-	if err := d.api.Act(t.Context(), Config{}, model.Action{Do: model.DetachDisk, Name: "orders-a", Instance: model.Instance{Zone: "us-east4-a"}, Attachment: model.Attachment{Device: model.DataRole(0)}}); err != nil {
+	if err := d.api.Act(t.Context(), model.Config{}, model.Action{Do: model.DetachDisk, Name: "orders-a", Instance: model.Instance{Zone: "us-east4-a"}, Attachment: model.Attachment{Device: model.DataRole(0)}}); err != nil {
 		t.Fatal(err)
 	}
 	d.relabel(replaceLabels, data)
@@ -442,7 +443,7 @@ func TestLostMetadata(t *testing.T) {
 	d := deploy(t, emulator.Config{}, true, []string{"a"}, onSSD)
 	i := d.project().Instances[0]
 	delete(i.Metadata, model.MetaImage)
-	if err := d.api.Act(t.Context(), Config{}, model.Action{Do: model.SetMetadata, Name: i.Name, Instance: i}); err != nil {
+	if err := d.api.Act(t.Context(), model.Config{}, model.Action{Do: model.SetMetadata, Name: i.Name, Instance: i}); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := d.apply("metadata", false); err != nil || d.project().Instances[0].Metadata[model.MetaImage] != modeltest.Debian {

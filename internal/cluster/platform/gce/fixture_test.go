@@ -205,15 +205,15 @@ func (m *reached) ObserveExcept(ctx context.Context, _ []string) (map[string]pla
 func (m *reached) Close() error { return nil }
 
 // open returns a platform for the project, with the changes applied to the test configuration.
-func (c *cloud) open(changes ...func(*Config)) *Platform {
+func (c *cloud) open(changes ...func(*model.Config)) *Platform {
 	c.t.Helper()
 	return c.openWith(&reached{}, changes...)
 }
 
-func (c *cloud) openWith(on *reached, changes ...func(*Config)) *Platform {
+func (c *cloud) openWith(on *reached, changes ...func(*model.Config)) *Platform {
 	c.t.Helper()
 	cfg := modeltest.Config()
-	cfg.API, cfg.Access.Key = API{Endpoint: c.url, RetryFor: 10 * time.Second}, sshhost.Key{PEM: privateKey()}
+	cfg.API, cfg.Access.Key = model.API{Endpoint: c.url, RetryFor: 10 * time.Second}, sshhost.Key{PEM: privateKey()}
 	own, err := cfg.Access.Key.Public()
 	if err != nil {
 		c.t.Fatal(err)
@@ -225,7 +225,7 @@ func (c *cloud) openWith(on *reached, changes ...func(*Config)) *Platform {
 	for _, change := range changes {
 		change(&cfg)
 	}
-	cfg.Connect = func(s ssh.Config) (Connected, error) {
+	cfg.Connect = func(s ssh.Config) (model.Connected, error) {
 		return &reached{nodes: s.Nodes, guests: c.guests, asked: on.asked, failed: on.failed, agent: on.agent}, nil
 	}
 	if cfg.Announce == nil {
@@ -382,7 +382,7 @@ type google struct {
 func (c *cloud) google() *google {
 	c.t.Helper()
 	return &google{
-		Client:    c.open(func(cfg *Config) { cfg.API.Endpoint += emulator.AdminPath }).client,
+		Client:    c.open(func(cfg *model.Config) { cfg.API.Endpoint += emulator.AdminPath }).client,
 		instances: dial(c, computeapi.NewInstancesRESTClient), disks: dial(c, computeapi.NewDisksRESTClient),
 		firewalls: dial(c, computeapi.NewFirewallsRESTClient), groups: dial(c, computeapi.NewInstanceGroupsRESTClient),
 		images: dial(c, computeapi.NewImagesRESTClient), subnetworks: dial(c, computeapi.NewSubnetworksRESTClient),

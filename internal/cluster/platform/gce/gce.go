@@ -27,7 +27,7 @@ import (
 // Platform manages a cluster on Compute Engine. It is safe for concurrent use.
 type Platform struct {
 	*site
-	cfg         Config
+	cfg         model.Config
 	hasMachines bool // cfg.Machines is set
 	progress    *platform.Progress
 }
@@ -48,7 +48,7 @@ type site struct {
 		overrides map[string][]string // configured host keys by node, from the latest call of For
 		// way is the connection to the machines in wayConfig, which holds the addresses and host keys that were known
 		// when way was created.
-		way       Connected
+		way       model.Connected
 		wayConfig map[string]ssh.Node
 		old       []io.Closer // replaced connections, which may be in use until Close
 	}
@@ -64,7 +64,7 @@ var (
 )
 
 // New returns a platform for cfg. It makes no API call.
-func New(cfg Config) (*Platform, error) {
+func New(cfg model.Config) (*Platform, error) {
 	if err := cfg.WithDefaults().Validate(); err != nil {
 		return nil, err
 	}
@@ -77,8 +77,8 @@ func New(cfg Config) (*Platform, error) {
 
 // Open returns a platform that can observe and destroy the cluster at a location. Other operations need the machine
 // configuration; see For. It makes no API call.
-func Open(at Place) (*Platform, error) {
-	cfg := Config{Place: at}.WithDefaults()
+func Open(at model.Place) (*Platform, error) {
+	cfg := model.Config{Place: at}.WithDefaults()
 	if err := cfg.Place.Validate(); err != nil {
 		return nil, err
 	}
@@ -89,8 +89,8 @@ func Open(at Place) (*Platform, error) {
 
 // For returns a platform for the same location with the machine configuration m. Both platforms share connections and
 // cached host keys, and closing either closes both.
-func (p *Platform) For(m Machines) (*Platform, error) {
-	cfg := Config{Place: p.cfg.Place, Machines: m}.WithDefaults()
+func (p *Platform) For(m model.Machines) (*Platform, error) {
+	cfg := model.Config{Place: p.cfg.Place, Machines: m}.WithDefaults()
 	if err := cfg.Validate(); err != nil {
 		return nil, err
 	}
@@ -443,7 +443,7 @@ func (p *Platform) observe(ctx context.Context, clients bool) (map[string]platfo
 }
 
 // reach returns a platform for the running machines whose host keys are known, or nil if no machine qualifies.
-func (p *Platform) reach(instances []model.Instance, keys map[string][]string) (Connected, error) {
+func (p *Platform) reach(instances []model.Instance, keys map[string][]string) (model.Connected, error) {
 	nodes := map[string]ssh.Node{}
 	for _, i := range instances {
 		if i.Status == "RUNNING" && len(keys[i.Node()]) > 0 {
@@ -490,7 +490,7 @@ func (p *Platform) Remove(ctx context.Context, id, pool, node string, progress f
 
 // Find returns the cluster at the platform's location, or nil if it does not exist or is partially destroyed.
 // If nodes are named, it ignores the machines and disks of the others.
-func (p *Platform) Find(ctx context.Context, nodes ...string) (*Found, error) {
+func (p *Platform) Find(ctx context.Context, nodes ...string) (*model.Found, error) {
 	have, err := p.client.Observe(ctx, p.cfg)
 	if err != nil {
 		return nil, compute.WithAdvice("the project cannot be inspected", err)

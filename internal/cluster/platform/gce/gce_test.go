@@ -17,10 +17,10 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hostkeys"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
@@ -74,7 +74,7 @@ func TestRetry(t *testing.T) {
 	}
 
 	c.Inject(emulator.Fault{HTTP: emulator.RateLimited()})
-	p := c.open(func(cfg *Config) { cfg.API.RetryFor = 20 * time.Millisecond })
+	p := c.open(func(cfg *model.Config) { cfg.API.RetryFor = 20 * time.Millisecond })
 	if _, err := p.Observe(t.Context()); !errors.Is(err, model.ErrTemporary) {
 		t.Errorf("%v, want %v", err, model.ErrTemporary)
 	}
@@ -112,7 +112,7 @@ func TestNameTaken(t *testing.T) {
 		t.Errorf("%d inserts: it was tried although the name is taken", inserts)
 	}
 	stranger("orders-b") // the name of a boot disk
-	_, err = c.open(func(cfg *Config) { cfg.Nodes["b"] = Node{Zone: "us-east4-a"} }).Ensure(t.Context(), modeltest.Cluster("b"), nil)
+	_, err = c.open(func(cfg *model.Config) { cfg.Nodes["b"] = machines.Node{Zone: "us-east4-a"} }).Ensure(t.Context(), modeltest.Cluster("b"), nil)
 	if !errors.Is(err, model.ErrTaken) {
 		t.Errorf("%v", err)
 	}
@@ -150,10 +150,10 @@ func TestOtherCluster(t *testing.T) {
 // Machines are stopped one at a time, each after the caller's approval, and none after a failure.
 func TestOneAtATime(t *testing.T) {
 	c := newLenientCloud(t, emulator.Config{})
-	c.ensure(c.open(func(cfg *Config) { cfg.External = true }), modeltest.Cluster()) // external addresses change after a stop
+	c.ensure(c.open(func(cfg *model.Config) { cfg.External = true }), modeltest.Cluster()) // external addresses change after a stop
 	var asked []string
 	down := 0
-	larger := func(cfg *Config) { cfg.MachineType, cfg.External = "c3-standard-8", true }
+	larger := func(cfg *model.Config) { cfg.MachineType, cfg.External = "c3-standard-8", true }
 	errNoLeader := errors.New("no leader")
 	may := func(s platform.Stop) error {
 		if s.Address == "" || !slices.Contains(s.Changes, "stop machine orders-"+s.Node) {
@@ -191,7 +191,7 @@ func TestOneAtATime(t *testing.T) {
 	}
 	// If a non-disruptive change fails, no machine is stopped.
 	c.Inject(emulator.Fault{Method: "compute.instances.setTags", Target: "orders-a", Call: 1, HTTP: emulator.Forbidden("compute.instances.setTags", "orders-a")})
-	tagged := func(cfg *Config) { cfg.Tags = []string{"db"} }
+	tagged := func(cfg *model.Config) { cfg.Tags = []string{"db"} }
 	if _, err := ensureAll(t.Context(), c.open(larger, tagged), modeltest.Cluster(), may); !errors.Is(err, model.ErrPermission) || len(asked) != 2 {
 		t.Errorf("%v, asked %v", err, asked)
 	}
@@ -204,7 +204,7 @@ func TestOneAtATime(t *testing.T) {
 // Deletion protection prevents a destroy until it is disabled.
 func TestDeletionProtection(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	protected := func(cfg *Config) { cfg.DeletionProtection = true }
+	protected := func(cfg *model.Config) { cfg.DeletionProtection = true }
 	c.ensure(c.open(protected), modeltest.Cluster("a"))
 	before := summary(c.project())
 	if err := c.open(protected).Destroy(t.Context(), modeltest.ClusterID, nil); !errors.Is(err, errProtected) {
@@ -258,7 +258,7 @@ func TestInterruptedDestroyIsFinished(t *testing.T) {
 func TestSilentMachine(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.guests.silent.Store("orders-b", true)
-	p := c.open(func(cfg *Config) { cfg.BootTimeout = 50 * time.Millisecond })
+	p := c.open(func(cfg *model.Config) { cfg.BootTimeout = 50 * time.Millisecond })
 	_, err := p.Ensure(t.Context(), modeltest.Cluster(), nil)
 	if !errors.Is(err, hostkeys.ErrNone) || !strings.Contains(err.Error(), "orders-b login:") || strings.ContainsAny(err.Error(), "\r\x1b") {
 		t.Errorf("%v", err)
@@ -289,10 +289,10 @@ func TestRefreshIsQuick(t *testing.T) {
 	const nodes = 50
 	c := newCloud(t, emulator.Config{Quota: map[string]float64{"C3_CPUS": 1000, "INSTANCES": 1000, "SSD_TOTAL_GB": 1e6, "HDB_TOTAL_GB": 1e6, "HDB_TOTAL_IOPS": 1e6, "HDB_TOTAL_THROUGHPUT": 1e6}})
 	var names []string
-	many := func(cfg *Config) {
-		cfg.Nodes = map[string]Node{}
+	many := func(cfg *model.Config) {
+		cfg.Nodes = map[string]machines.Node{}
 		for i := range nodes {
-			cfg.Nodes[fmt.Sprintf("n%02d", i)] = Node{Zone: []string{"us-east4-a", "us-west2-b", "us-central1-a"}[i%3]}
+			cfg.Nodes[fmt.Sprintf("n%02d", i)] = machines.Node{Zone: []string{"us-east4-a", "us-west2-b", "us-central1-a"}[i%3]}
 		}
 		names = cfg.NodeNames()
 	}
@@ -321,45 +321,49 @@ func TestPreflight(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		project emulator.Config
-		change  func(*Config)
+		change  func(*model.Config)
 		cluster func(*platform.Cluster)
 		fault   emulator.Fault
 		want    []error
 		says    []string
 	}{
 		{name: "good"},
-		{name: "no zone", change: func(c *Config) { c.Nodes["a"] = Node{Zone: "us-east9-a"} }, want: []error{model.ErrNotFound}, says: []string{"zone us-east9-a of node a"}},
-		{name: "machine type", change: func(c *Config) { c.MachineType = "c3-standard-5" }, want: []error{errMachineType}, says: []string{"c3-standard-5 in us-west2-a", "c3-standard-5 in us-east4-a"}},
-		{name: "image", change: func(c *Config) { c.Image = "projects/debian-cloud/global/images/family/debian-99" }, want: []error{model.ErrNotFound}, says: []string{"image projects/debian-cloud/global/images/family/debian-99"}},
-		{name: "architecture", change: func(c *Config) { c.Image = "projects/debian-cloud/global/images/family/debian-13-arm64" }, want: []error{errArch}},
-		{name: "boot mode", change: func(c *Config) { c.Image = "projects/old/global/images/old" }, want: []error{errBoot},
+		{name: "no zone", change: func(c *model.Config) { c.Nodes["a"] = machines.Node{Zone: "us-east9-a"} }, want: []error{model.ErrNotFound}, says: []string{"zone us-east9-a of node a"}},
+		{name: "machine type", change: func(c *model.Config) { c.MachineType = "c3-standard-5" }, want: []error{errMachineType}, says: []string{"c3-standard-5 in us-west2-a", "c3-standard-5 in us-east4-a"}},
+		{name: "image", change: func(c *model.Config) { c.Image = "projects/debian-cloud/global/images/family/debian-99" }, want: []error{model.ErrNotFound}, says: []string{"image projects/debian-cloud/global/images/family/debian-99"}},
+		{name: "architecture", change: func(c *model.Config) { c.Image = "projects/debian-cloud/global/images/family/debian-13-arm64" }, want: []error{errArch}},
+		{name: "boot mode", change: func(c *model.Config) { c.Image = "projects/old/global/images/old" }, want: []error{errBoot},
 			project: emulator.Config{Images: []emulator.PublicImage{{Project: "old", Name: "old", SizeGB: 10}}}},
-		{name: "boot disk", change: func(c *Config) { c.BootSizeGB = 9 }, want: []error{errImageLarge}},
-		{name: "network", change: func(c *Config) { c.Network = "none" }, want: []error{model.ErrNotFound}},
-		{name: "network of another project", change: func(c *Config) { c.Network = "projects/host/global/networks/shared" }, want: []error{errSharedNet}},
-		{name: "subnetwork of another region", change: func(c *Config) {
-			c.Nodes["a"] = Node{Zone: "us-east4-a", Subnetwork: "regions/us-west2/subnetworks/default"}
+		{name: "boot disk", change: func(c *model.Config) { c.BootSizeGB = 9 }, want: []error{errImageLarge}},
+		{name: "network", change: func(c *model.Config) { c.Network = "none" }, want: []error{model.ErrNotFound}},
+		{name: "network of another project", change: func(c *model.Config) { c.Network = "projects/host/global/networks/shared" }, want: []error{errSharedNet}},
+		{name: "subnetwork of another region", change: func(c *model.Config) {
+			c.Nodes["a"] = machines.Node{Zone: "us-east4-a", Subnetwork: "regions/us-west2/subnetworks/default"}
 		}, want: []error{errRegion}},
-		{name: "subnetwork", change: func(c *Config) { c.Nodes["a"] = Node{Zone: "us-east4-a", Subnetwork: "none"} }, want: []error{model.ErrNotFound}},
+		{name: "subnetwork", change: func(c *model.Config) { c.Nodes["a"] = machines.Node{Zone: "us-east4-a", Subnetwork: "none"} }, want: []error{model.ErrNotFound}},
 		{name: "quota", project: emulator.Config{Quota: map[string]float64{"C3_CPUS": 3, "HDB_TOTAL_GB": 50, "FIREWALLS": 1}}, want: []error{model.ErrQuota},
 			says: []string{"C3_CPUS in region us-east4", "HDB_TOTAL_GB in region us-west2", "4 are needed, 3 of 3 are free", "FIREWALLS in the project"}},
 		{name: "limits", cluster: func(c *platform.Cluster) { c.SideDisk.SizeBytes = 20 * model.GiB }, want: []error{hardware.ErrSideSmall}},
-		{name: "IOPS", change: func(c *Config) { c.Stores = []DiskKind{{Type: "pd-ssd", IOPS: 3000}} }, want: []error{hardware.ErrNotProvisionable}},
-		{name: "disks of another series", change: func(c *Config) { c.MachineType = "c4-standard-4" }, want: []error{hardware.ErrDiskUnsupported}, says: []string{"pd-ssd on a c4-standard-4", "hyperdisk-balanced, hyperdisk-extreme"}},
-		{name: "too few vCPUs for the disk", change: func(c *Config) { c.Stores = []DiskKind{{Type: "hyperdisk-extreme"}} }, want: []error{hardware.ErrFewCPUs}, says: []string{"88 vCPUs or more"}},
-		{name: "more disks than the machine supports", change: func(c *Config) { c.MachineType, c.SideDisk = "c4d-standard-2", DiskKind{Type: "hyperdisk-balanced"} },
+		{name: "IOPS", change: func(c *model.Config) { c.Stores = []machines.Disk{{Type: "pd-ssd", IOPS: 3000}} }, want: []error{hardware.ErrNotProvisionable}},
+		{name: "disks of another series", change: func(c *model.Config) { c.MachineType = "c4-standard-4" }, want: []error{hardware.ErrDiskUnsupported}, says: []string{"pd-ssd on a c4-standard-4", "hyperdisk-balanced, hyperdisk-extreme"}},
+		{name: "too few vCPUs for the disk", change: func(c *model.Config) { c.Stores = []machines.Disk{{Type: "hyperdisk-extreme"}} }, want: []error{hardware.ErrFewCPUs}, says: []string{"88 vCPUs or more"}},
+		{name: "more disks than the machine supports", change: func(c *model.Config) {
+			c.MachineType, c.SideDisk = "c4d-standard-2", machines.Disk{Type: "hyperdisk-balanced"}
+		},
 			cluster: func(c *platform.Cluster) { c.Stores = slices.Repeat(c.Stores, 3) }, want: []error{errManyDisks}, says: []string{"4, but 5 are needed"}},
-		{name: "network card", change: func(c *Config) { c.Image = "projects/old/global/images/old" }, want: []error{errNIC},
+		{name: "network card", change: func(c *model.Config) { c.Image = "projects/old/global/images/old" }, want: []error{errNIC},
 			project: emulator.Config{Images: []emulator.PublicImage{{Project: "old", Name: "old", SizeGB: 10, UEFI: true, WithoutGVNIC: true}}}},
-		{name: "boot disk of the series", change: func(c *Config) { c.MachineType, c.SideDisk = "c4-standard-4", DiskKind{Type: "hyperdisk-balanced"} }},
-		{name: "several problems", change: func(c *Config) {
-			c.Nodes["a"] = Node{Zone: "us-east9-a"}
-			c.Nodes["b"] = Node{Zone: "us-central1-a", MachineType: "n9-standard-4"}
-			c.SideDisk = DiskKind{Type: "pd-balanced", IOPS: 5}
+		{name: "boot disk of the series", change: func(c *model.Config) {
+			c.MachineType, c.SideDisk = "c4-standard-4", machines.Disk{Type: "hyperdisk-balanced"}
+		}},
+		{name: "several problems", change: func(c *model.Config) {
+			c.Nodes["a"] = machines.Node{Zone: "us-east9-a"}
+			c.Nodes["b"] = machines.Node{Zone: "us-central1-a", MachineType: "n9-standard-4"}
+			c.SideDisk = machines.Disk{Type: "pd-balanced", IOPS: 5}
 		}, want: []error{model.ErrNotFound, errMachineType, hardware.ErrNotProvisionable}},
 		{name: "API disabled", fault: emulator.Fault{HTTP: emulator.AccessNotConfigured(modeltest.Project)}, want: []error{model.ErrDisabled}, says: []string{"gcloud services enable"}},
 		{name: "no credentials", project: emulator.Config{Token: "secret"}, want: []error{model.ErrCredentials}, says: []string{"gcloud auth application-default login"}},
-		{name: "no project", change: func(c *Config) { c.Project = "nobodys" }, want: []error{model.ErrNotFound}, says: []string{"project nobodys"}},
+		{name: "no project", change: func(c *model.Config) { c.Project = "nobodys" }, want: []error{model.ErrNotFound}, says: []string{"project nobodys"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			c := newCloud(t, tc.project)
@@ -368,7 +372,7 @@ func TestPreflight(t *testing.T) {
 			}
 			change := tc.change
 			if change == nil {
-				change = func(*Config) {}
+				change = func(*model.Config) {}
 			}
 			cl := modeltest.Cluster()
 			if tc.cluster != nil {
@@ -401,7 +405,7 @@ func TestPreflight(t *testing.T) {
 func TestSeriesWithoutPersistentDisks(t *testing.T) {
 	for _, kind := range []string{"c4-standard-4", "c4d-standard-4"} {
 		c := newCloud(t, emulator.Config{})
-		p := c.open(func(c *Config) { c.MachineType, c.SideDisk = kind, DiskKind{Type: "hyperdisk-balanced"} })
+		p := c.open(func(c *model.Config) { c.MachineType, c.SideDisk = kind, machines.Disk{Type: "hyperdisk-balanced"} })
 		c.ensure(p, modeltest.Cluster("a"))
 		c.settled(p, modeltest.Cluster("a"))
 	}
@@ -410,17 +414,17 @@ func TestSeriesWithoutPersistentDisks(t *testing.T) {
 // A bare metal machine can be created, although it does not support live migration.
 func TestBareMetal(t *testing.T) {
 	c := newCloud(t, emulator.Config{Quota: map[string]float64{"C3_CPUS": 200}})
-	c.ensure(c.open(func(c *Config) { c.MachineType = "c3-standard-192-metal" }), modeltest.Cluster("a"))
+	c.ensure(c.open(func(c *model.Config) { c.MachineType = "c3-standard-192-metal" }), modeltest.Cluster("a"))
 }
 
 // Package ssh accepts the addresses and host keys that were looked up, and provides a dialer for the agents.
 func TestReachedBySSH(t *testing.T) {
 	c := newLenientCloud(t, emulator.Config{})
-	external := func(cfg *Config) { cfg.External = true }
+	external := func(cfg *model.Config) { cfg.External = true }
 	c.ensure(c.open(external), modeltest.Cluster("a"))
 	p := c.open(external)
 	var got ssh.Config
-	p.cfg.Connect = func(s ssh.Config) (Connected, error) {
+	p.cfg.Connect = func(s ssh.Config) (model.Connected, error) {
 		got = s
 		return ssh.New(s)
 	}
@@ -442,7 +446,7 @@ func TestReachedBySSH(t *testing.T) {
 			if _, err := p.Node("z").DialContext(t.Context(), "tcp", "127.0.0.1:8500"); !errors.Is(err, errNotReachable) {
 				t.Errorf("%v", err)
 			}
-			if _, err := p.Node("z").Agent().Status(t.Context()); !errors.Is(err, agentapi.ErrUnreachable) {
+			if _, err := p.Node("z").Agent().Status(t.Context()); !errors.Is(err, problem.ErrAgentUnreachable) {
 				t.Errorf("%v", err)
 			}
 		})
@@ -457,10 +461,10 @@ func TestReachedBySSH(t *testing.T) {
 func TestDiskTypesFollowSeries(t *testing.T) {
 	for configured, want := range map[string][]string{"": {"pd-balanced", "hyperdisk-balanced"}, "ssd": {"pd-ssd", "hyperdisk-balanced"}} {
 		c := newCloud(t, emulator.Config{})
-		c.ensure(c.open(func(c *Config) {
-			c.Stores, c.SideDisk = []DiskKind{{Type: configured}}, DiskKind{Type: configured}
-			c.Nodes["a"] = Node{Zone: "us-east4-a", MachineType: "n2-standard-4"}
-			c.Nodes["b"] = Node{Zone: "us-east4-a", MachineType: "n4d-standard-4"}
+		c.ensure(c.open(func(c *model.Config) {
+			c.Stores, c.SideDisk = []machines.Disk{{Type: configured}}, machines.Disk{Type: configured}
+			c.Nodes["a"] = machines.Node{Zone: "us-east4-a", MachineType: "n2-standard-4"}
+			c.Nodes["b"] = machines.Node{Zone: "us-east4-a", MachineType: "n4d-standard-4"}
 		}), modeltest.Cluster("a", "b"))
 		for i, node := range []string{"a", "b"} {
 			for _, d := range c.project().Node(node).Disks {
@@ -487,13 +491,13 @@ func TestFind(t *testing.T) {
 	}
 	cl := modeltest.Cluster()
 	cl.Stores = append(cl.Stores, platform.Disk{SizeBytes: 30 * model.GiB, FileSystem: "xfs"})
-	c.ensure(c.open(func(cfg *Config) {
+	c.ensure(c.open(func(cfg *model.Config) {
 		cfg.Tags, cfg.External, cfg.DeletionProtection, cfg.ByServiceAccount = []string{"db"}, true, true, true
 		cfg.KMSKey = emulator.Key
-		cfg.Stores = append(cfg.Stores, DiskKind{Type: "pd-ssd"})
-		cfg.Nodes["b"] = Node{Zone: "us-central1-b", MachineType: "c3-standard-8"}
+		cfg.Stores = append(cfg.Stores, machines.Disk{Type: "pd-ssd"})
+		cfg.Nodes["b"] = machines.Node{Zone: "us-central1-b", MachineType: "c3-standard-8"}
 	}), cl)
-	at, err := Open(Place{Project: modeltest.Project, Cluster: "orders", API: API{Endpoint: c.url}})
+	at, err := Open(model.Place{Project: modeltest.Project, Cluster: "orders", API: model.API{Endpoint: c.url}})
 	if err != nil {
 		t.Fatal(err)
 	}

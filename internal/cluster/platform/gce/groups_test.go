@@ -15,6 +15,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
@@ -24,8 +25,8 @@ import (
 func TestGroupsFollowReplacements(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	backends := model.Group{Zone: "us-east4-a", Name: "backends"}
-	grouped := func(c *Config) {
-		c.Nodes = map[string]Node{"a": {Zone: backends.Zone}, "b": {Zone: backends.Zone}, "c": {Zone: "us-west2-a"}, "app": {Zone: backends.Zone}}
+	grouped := func(c *model.Config) {
+		c.Nodes = map[string]machines.Node{"a": {Zone: backends.Zone}, "b": {Zone: backends.Zone}, "c": {Zone: "us-west2-a"}, "app": {Zone: backends.Zone}}
 		c.InstanceGroups = []string{"https://www.googleapis.com/compute/v1/projects/" + modeltest.Project + "/zones/us-east4-a/instanceGroups/backends"}
 	}
 	p, cl := c.open(grouped), modeltest.Cluster()
@@ -48,7 +49,7 @@ func TestGroupsFollowReplacements(t *testing.T) {
 		}
 		return err
 	}
-	p = c.open(grouped, func(c *Config) { c.BootDisk = "pd-ssd" })
+	p = c.open(grouped, func(c *model.Config) { c.BootDisk = "pd-ssd" })
 	if _, err := ensureAll(t.Context(), p, cl, complete); err != nil {
 		t.Fatal(err)
 	}
@@ -95,12 +96,12 @@ func TestSourceRules(t *testing.T) {
 }
 
 func TestSourcesAndGroupsAreValidated(t *testing.T) {
-	for want, change := range map[error]func(*Config){
-		model.ErrRange4:      func(c *Config) { c.Clients.Ranges = []string{"2001:db8::/32"} },
-		model.ErrTagsAccount: func(c *Config) { c.ByServiceAccount = true },
-		model.ErrNoDNS:       func(c *Config) { c.DNSPort = 0 },
-		model.ErrGroupPath:   func(c *Config) { c.InstanceGroups = []string{"projects/other/zones/us-east4-a/instanceGroups/g"} },
-		model.ErrGroupZone: func(c *Config) {
+	for want, change := range map[error]func(*model.Config){
+		model.ErrRange4:      func(c *model.Config) { c.Clients.Ranges = []string{"2001:db8::/32"} },
+		model.ErrTagsAccount: func(c *model.Config) { c.ByServiceAccount = true },
+		model.ErrNoDNS:       func(c *model.Config) { c.DNSPort = 0 },
+		model.ErrGroupPath:   func(c *model.Config) { c.InstanceGroups = []string{"projects/other/zones/us-east4-a/instanceGroups/g"} },
+		model.ErrGroupZone: func(c *model.Config) {
 			c.InstanceGroups = []string{"zones/us-east4-a/instanceGroups/g", "zones/us-east4-a/instanceGroups/h"}
 		},
 	} {

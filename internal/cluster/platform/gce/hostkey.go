@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hostkeys"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 )
 
@@ -26,7 +27,7 @@ import (
 // what the machine publishes is ignored.
 
 // overrideHostKeys applies the configured host keys to all platforms of the location, because they share their connections.
-func (s *site) overrideHostKeys(nodes map[string]Node) {
+func (s *site) overrideHostKeys(nodes map[string]machines.Node) {
 	s.lookupMu.Lock()
 	defer s.lookupMu.Unlock()
 	s.mu.Lock()
@@ -132,7 +133,7 @@ func (p *Platform) pinHostKeys(ctx context.Context, instances []model.Instance) 
 }
 
 // withSerial adds the last serial console output of every unreachable machine to err.
-func (p *Platform) withSerial(ctx context.Context, err error, way Connected, instances []model.Instance) error {
+func (p *Platform) withSerial(ctx context.Context, err error, way model.Connected, instances []model.Instance) error {
 	machines, lookErr := way.Observe(ctx)
 	if lookErr != nil {
 		return err

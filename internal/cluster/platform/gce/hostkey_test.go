@@ -44,12 +44,12 @@ func TestHostKeysArePinned(t *testing.T) {
 // bastion's known_hosts file has no effect.
 func TestHostKeyOverride(t *testing.T) {
 	c, one := newCloud(t, emulator.Config{}), modeltest.Cluster("a")
-	bastion := func(cfg *Config) { cfg.Access.KnownHosts = []string{"bastion_hosts"} }
+	bastion := func(cfg *model.Config) { cfg.Access.KnownHosts = []string{"bastion_hosts"} }
 	c.ensure(c.open(bastion), one)
 	expectsKey(t, c.open(bastion), ownHostKey)
 
 	regenerated := sshdtest.NewKey(t).Line()
-	override := func(cfg *Config) {
+	override := func(cfg *model.Config) {
 		n := cfg.Nodes["a"]
 		n.HostKeys = []string{regenerated}
 		cfg.Nodes["a"] = n
@@ -59,7 +59,7 @@ func TestHostKeyOverride(t *testing.T) {
 	c.ensure(c.open(override), one)
 	expectsKey(t, c.open(), regenerated)
 
-	replace := func(cfg *Config) { cfg.BootDisk = "pd-ssd" }
+	replace := func(cfg *model.Config) { cfg.BootDisk = "pd-ssd" }
 	if _, err := c.open(override, replace).Pending(t.Context(), one); !errors.Is(err, model.ErrNewHostKeys) {
 		t.Errorf("a replacement with host_keys: %v", err)
 	}
@@ -78,7 +78,7 @@ func TestPinFails(t *testing.T) {
 
 	c.Inject(emulator.Fault{Method: method, HTTP: emulator.Forbidden(method, "orders-a")})
 	c.ensure(c.open(), one)
-	override := func(cfg *Config) {
+	override := func(cfg *model.Config) {
 		n := cfg.Nodes["a"]
 		n.HostKeys = []string{ownHostKey}
 		cfg.Nodes["a"] = n

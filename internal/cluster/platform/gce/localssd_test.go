@@ -12,6 +12,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
@@ -37,9 +38,9 @@ func (c *cloud) ssdsOf(node string) (ssds int, disks []string) {
 // TestDataDisk checks that changing the kind of data disk replaces the machine. The old persistent disk remains until
 // Clean, and the node keeps its previous kind of disk if Google rejects the new machine.
 func TestDataDisk(t *testing.T) {
-	on := func(data string) func(*Config) {
-		return func(cfg *Config) {
-			cfg.MachineType, cfg.Stores = "n2-standard-4", []DiskKind{{Type: "pd-ssd"}}
+	on := func(data string) func(*model.Config) {
+		return func(cfg *model.Config) {
+			cfg.MachineType, cfg.Stores = "n2-standard-4", []machines.Disk{{Type: "pd-ssd"}}
 			cfg.Nodes = maps.Clone(cfg.Nodes)
 			b := cfg.Nodes["b"]
 			b.DataDisk = data
@@ -112,7 +113,7 @@ func TestLocalSSDsRefused(t *testing.T) {
 		{"n2-standard-4", "local-ssd", 376, model.ErrSSDSize},
 	} {
 		cfg := modeltest.Config()
-		cfg.MachineType, cfg.Nodes = tc.machineType, map[string]Node{"a": {Zone: "us-east4-a", DataDisk: tc.data}}
+		cfg.MachineType, cfg.Nodes = tc.machineType, map[string]machines.Node{"a": {Zone: "us-east4-a", DataDisk: tc.data}}
 		c := modeltest.Cluster("a")
 		c.Stores[0].SizeBytes = tc.gb * model.GiB
 		p, err := New(cfg)

@@ -109,7 +109,7 @@ type login struct {
 }
 
 func (d doorman) open(l login) *Platform {
-	return d.cloud.open(func(c *Config) {
+	return d.cloud.open(func(c *model.Config) {
 		c.SSHVia, c.External, c.OSLogin, c.BlockProjectKeys, c.User, c.PublicKey = l.via, l.external, l.osLogin, &l.block, l.user, l.keys
 		c.Image = "projects/debian-cloud/global/images/family/debian-12"
 		c.CheckLogin = d.admit
@@ -367,7 +367,7 @@ func TestWayIn(t *testing.T) {
 		machines.ViaInternal: {Proxy: "corkscrew", Sources: ranges},
 	} {
 		c := newLenientCloud(t, emulator.Config{})
-		c.ensure(c.open(func(c *Config) { c.SSHVia = via }), modeltest.Cluster("a"))
+		c.ensure(c.open(func(c *model.Config) { c.SSHVia = via }), modeltest.Cluster("a"))
 		p := c.unconfigured()
 		p.cfg.Access = ssh.Access{Jump: []sshhost.Endpoint{{Address: "bastion"}}, Proxy: sshhost.ProxyCommand{"corkscrew"}}
 		have := c.project()
@@ -391,13 +391,13 @@ func TestWayThatCannotWork(t *testing.T) {
 	for _, tc := range []struct {
 		name    string
 		via     machines.Via
-		prepare func(*testing.T, *cloud, *Config)
+		prepare func(*testing.T, *cloud, *model.Config)
 		want    error
 	}{
-		{"no gcloud", machines.ViaIAP, func(t *testing.T, _ *cloud, _ *Config) { t.Helper(); t.Setenv("PATH", t.TempDir()) }, model.ErrNoGcloud},
-		{"a policy", machines.ViaExternal, func(*testing.T, *cloud, *Config) {}, model.ErrPolicy},
-		{"no jump host", machines.ViaJump, func(*testing.T, *cloud, *Config) {}, model.ErrNoJump},
-		{"a dead jump host", machines.ViaJump, func(_ *testing.T, _ *cloud, cfg *Config) {
+		{"no gcloud", machines.ViaIAP, func(t *testing.T, _ *cloud, _ *model.Config) { t.Helper(); t.Setenv("PATH", t.TempDir()) }, model.ErrNoGcloud},
+		{"a policy", machines.ViaExternal, func(*testing.T, *cloud, *model.Config) {}, model.ErrPolicy},
+		{"no jump host", machines.ViaJump, func(*testing.T, *cloud, *model.Config) {}, model.ErrNoJump},
+		{"a dead jump host", machines.ViaJump, func(_ *testing.T, _ *cloud, cfg *model.Config) {
 			cfg.Access.BootTimeout = -1
 			cfg.Access.Jump = []sshhost.Endpoint{{User: "ops", Address: "bastion", Key: cfg.Access.Key, HostKey: sshhost.HostKey{Given: []string{othersKey}}}}
 			cfg.Access.Dial = func(context.Context, string, string) (net.Conn, error) { return nil, net.ErrClosed }
@@ -406,7 +406,7 @@ func TestWayThatCannotWork(t *testing.T) {
 		t.Run(tc.name, func(t *testing.T) {
 			withGcloud(t)
 			c := newCloud(t, emulator.Config{})
-			p := c.open(func(cfg *Config) {
+			p := c.open(func(cfg *model.Config) {
 				cfg.SSHVia = tc.via
 				tc.prepare(t, c, cfg)
 			})
@@ -433,7 +433,7 @@ func TestWayThatCannotWork(t *testing.T) {
 
 func TestGcloudActsAsTheProvider(t *testing.T) {
 	c := newCloud(t, emulator.Config{Token: "of-the-account"})
-	p := c.open(func(cfg *Config) { cfg.API.AccessToken = "of-the-account" })
+	p := c.open(func(cfg *model.Config) { cfg.API.AccessToken = "of-the-account" })
 	route := p.sshNode(model.Instance{Metadata: map[string]string{model.MetaVia: "iap"}}).Route
 	env, err := route.ProxyEnv(t.Context())
 	if err != nil || !slices.Contains(env, "CLOUDSDK_AUTH_ACCESS_TOKEN=of-the-account") {
@@ -453,15 +453,15 @@ func TestResumes(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		nodes []string
-		edit  func(*Config)
+		edit  func(*model.Config)
 		want  bool
 	}{
-		{"unchanged", []string{"a", "b"}, func(*Config) {}, true},
-		{"another way", []string{"a", "b"}, func(c *Config) { c.SSHVia = machines.ViaExternal }, true},
-		{"a further node", []string{"a", "b", "c"}, func(*Config) {}, true},
-		{"a node less", []string{"a"}, func(*Config) {}, false},
-		{"another machine type", []string{"a", "b"}, func(c *Config) { c.MachineType = "c3-standard-8" }, false},
-		{"another zone", []string{"a", "b"}, func(c *Config) { c.Nodes["a"] = Node{Zone: "us-east4-b"} }, false},
+		{"unchanged", []string{"a", "b"}, func(*model.Config) {}, true},
+		{"another way", []string{"a", "b"}, func(c *model.Config) { c.SSHVia = machines.ViaExternal }, true},
+		{"a further node", []string{"a", "b", "c"}, func(*model.Config) {}, true},
+		{"a node less", []string{"a"}, func(*model.Config) {}, false},
+		{"another machine type", []string{"a", "b"}, func(c *model.Config) { c.MachineType = "c3-standard-8" }, false},
+		{"another zone", []string{"a", "b"}, func(c *model.Config) { c.Nodes["a"] = machines.Node{Zone: "us-east4-b"} }, false},
 	} {
 		if got := c.open(tc.edit).Resumes(t.Context(), modeltest.Cluster(tc.nodes...)); got != tc.want {
 			t.Errorf("%s: %t, want %t", tc.name, got, tc.want)

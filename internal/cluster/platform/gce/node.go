@@ -60,7 +60,7 @@ func (p *Platform) knownCommunicator(node string) platform.Communicator {
 }
 
 // lookUpMachines refreshes the addresses and host keys of the cluster's machines, and returns the result of reach.
-func (p *Platform) lookUpMachines(ctx context.Context) (Connected, error) {
+func (p *Platform) lookUpMachines(ctx context.Context) (model.Connected, error) {
 	have, err := p.client.Observe(ctx, p.cfg)
 	if err != nil {
 		return nil, err

@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/iam"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
@@ -50,14 +51,14 @@ func TestSkippedChecks(t *testing.T) {
 	for name, tc := range map[string]struct {
 		services []string
 		deny     string
-		change   func(*Config)
+		change   func(*model.Config)
 		says     []string
 	}{
 		"only Compute Engine is enabled": {services: []string{emulator.ComputeAPI}, says: []string{
 			"the permissions on projects/holdfast-test ", "the permissions on projects/-/serviceAccounts/node@", "the organization policies",
 			"gcloud services enable cloudresourcemanager.googleapis.com --project holdfast-test", "gcloud services enable iam.googleapis.com --project holdfast-test"}},
 		"another quota project": {
-			change: func(c *Config) {
+			change: func(c *model.Config) {
 				c.API.AccessToken, c.API.UserProjectOverride, c.API.BillingProject = "t", true, "stale"
 			},
 			says: []string{"gcloud services enable cloudresourcemanager.googleapis.com --project stale"}},
@@ -65,13 +66,15 @@ func TestSkippedChecks(t *testing.T) {
 		"quotas":     {deny: "compute.regions.get", says: []string{"the quotas in us-east4", grant + "roles/compute.viewer"}},
 		"subnetwork": {deny: "compute.subnetworks.list", says: []string{"subnetworks/default", grant + "roles/compute.viewer"}},
 		"a quota that is not reported": {
-			change: func(c *Config) { c.MachineType, c.SideDisk = "n4-standard-4", DiskKind{Type: "hyperdisk-balanced"} },
-			says:   []string{"the quota of N4 vCPUs in us-east4"}},
+			change: func(c *model.Config) {
+				c.MachineType, c.SideDisk = "n4-standard-4", machines.Disk{Type: "hyperdisk-balanced"}
+			},
+			says: []string{"the quota of N4 vCPUs in us-east4"}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			c := newCloud(t, emulator.Config{Services: tc.services})
 			c.Deny(modeltest.Project, tc.deny)
-			p := c.open(func(c *Config) {
+			p := c.open(func(c *model.Config) {
 				if tc.change != nil {
 					tc.change(c)
 				}
@@ -92,7 +95,7 @@ func TestRoleForIAPIsAWarning(t *testing.T) {
 	withGcloud(t)
 	c := newCloud(t, emulator.Config{})
 	c.Deny(modeltest.Project, string(iam.UseTunnel))
-	p, cl := c.open(func(c *Config) { c.SSHVia = machines.ViaIAP }), modeltest.Cluster("a")
+	p, cl := c.open(func(c *model.Config) { c.SSHVia = machines.ViaIAP }), modeltest.Cluster("a")
 	requireTitles(t, p.Notices(t.Context(), cl, nil), "The credentials may be unable to use IAP")
 	c.ensure(p, cl)
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
@@ -64,15 +65,15 @@ func (c *cloud) applyZones(d *datadriven.TestData) string {
 	}
 	cfg := modeltest.Config()
 	cfg.OSLogin, cfg.KMSKey = true, emulator.Key
-	cfg.Zones, cfg.Nodes = given["zones"], map[string]Node{}
+	cfg.Zones, cfg.Nodes = given["zones"], map[string]machines.Node{}
 	for _, n := range cl.Nodes {
-		cfg.Nodes[n.Name] = Node{}
+		cfg.Nodes[n.Name] = machines.Node{}
 	}
 	if at := given["at"]; len(at) > 0 {
-		cfg.Nodes[at[0]] = Node{Zone: at[1]}
+		cfg.Nodes[at[0]] = machines.Node{Zone: at[1]}
 	}
 	for _, name := range given["address"] {
-		cfg.Nodes[name] = Node{Address: "10.150.0.9"}
+		cfg.Nodes[name] = machines.Node{Address: "10.150.0.9"}
 	}
 	if err := cfg.WithDefaults().Validate(); err != nil {
 		return modeltest.Refusal(err)
@@ -80,7 +81,7 @@ func (c *cloud) applyZones(d *datadriven.TestData) string {
 	if len(c.project().Disks) == 0 { // only the first apply sets the ownership
 		cl.Ownership = &platform.Ownership{OwnerID: "word", Revision: 1}
 	}
-	p := c.open(func(c *Config) { c.Machines = cfg.Machines })
+	p := c.open(func(c *model.Config) { c.Machines = cfg.Machines })
 	planned, err := p.Places(c.t.Context(), cl)
 	if err != nil {
 		return modeltest.Refusal(err)

@@ -27,13 +27,13 @@ const (
 // violations are configurations that one policy forbids.
 var violations = map[model.Constraint]struct {
 	policy string
-	change func(*Config)
+	change func(*model.Config)
 }{
-	model.RequireOSLogin: {emulator.RequireOSLogin, func(c *Config) { c.OSLogin = false }},
-	model.ExternalAccess: {emulator.NoExternalIP, func(c *Config) { c.External = true }},
-	model.RequireKeys:    {emulator.RequireKeys, func(c *Config) { c.KMSKey = "" }},
-	model.KeyProjects:    {emulator.OwnKeys, func(c *Config) { c.KMSKey = foreignKey }},
-	model.TrustedImages:  {emulator.TrustedImages, func(*Config) {}},
+	model.RequireOSLogin: {emulator.RequireOSLogin, func(c *model.Config) { c.OSLogin = false }},
+	model.ExternalAccess: {emulator.NoExternalIP, func(c *model.Config) { c.External = true }},
+	model.RequireKeys:    {emulator.RequireKeys, func(c *model.Config) { c.KMSKey = "" }},
+	model.KeyProjects:    {emulator.OwnKeys, func(c *model.Config) { c.KMSKey = foreignKey }},
+	model.TrustedImages:  {emulator.TrustedImages, func(*model.Config) {}},
 }
 
 func (c *cloud) calls(method string) int {
@@ -72,7 +72,7 @@ func TestPolicyAfterCreation(t *testing.T) {
 			d := deployIn(t, newLenientCloud, emulator.Config{Keys: []string{foreignKey}}, false, []string{"a"}, tc.change)
 			d.Enforce(tc.policy)
 			d.settled(d.platform(), d.cluster())
-			p := d.platform(func(c *Config) { c.BootDisk = "pd-ssd" })
+			p := d.platform(func(c *model.Config) { c.BootDisk = "pd-ssd" })
 			d.refuses(func() error { _, err := p.Pending(t.Context(), d.cluster()); return err }, constraint)
 			d.refuses(func() error { return p.Stop(t.Context(), d.cluster(), "a", nil) }, constraint)
 			d.Deny(modeltest.Project, readPolicies)
@@ -87,7 +87,7 @@ func TestPolicyAfterCreation(t *testing.T) {
 func TestDisablingOSLogin(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.ensure(c.open(), modeltest.Cluster("a"))
-	p := c.open(func(c *Config) { c.OSLogin = false })
+	p := c.open(func(c *model.Config) { c.OSLogin = false })
 	if _, err := p.Pending(t.Context(), modeltest.Cluster("a")); !errors.Is(err, model.RequireOSLogin) {
 		t.Errorf("the plan: %v", err)
 	}
@@ -132,9 +132,9 @@ func TestBakePolicies(t *testing.T) {
 func TestKeyForExistingCluster(t *testing.T) {
 	d := deployIn(t, newLenientCloud, emulator.Config{}, false, []string{"a"})
 	d.Enforce(emulator.RequireKeys)
-	d.changes = append(d.changes, func(c *Config) { c.KMSKey = "https://cloudkms.googleapis.com/v1/" + emulator.Key })
+	d.changes = append(d.changes, func(c *model.Config) { c.KMSKey = "https://cloudkms.googleapis.com/v1/" + emulator.Key })
 	d.settled(d.platform(), d.cluster())
-	p := d.platform(func(c *Config) { c.BootDisk = "pd-ssd" })
+	p := d.platform(func(c *model.Config) { c.BootDisk = "pd-ssd" })
 	d.ensure(p, d.cluster())
 	for _, disk := range d.project().Disks {
 		if (disk.Key.ID == emulator.Key) != (disk.Role() == model.BootRole) {
@@ -149,7 +149,7 @@ func TestKeyForExistingCluster(t *testing.T) {
 func TestUnusableKey(t *testing.T) {
 	d := deploy(t, emulator.Config{}, false, []string{"a"})
 	replaced := func(key string) error {
-		return d.platform(func(c *Config) { c.BootDisk, c.KMSKey = "pd-ssd", key }).Stop(t.Context(), d.cluster(), "a", nil)
+		return d.platform(func(c *model.Config) { c.BootDisk, c.KMSKey = "pd-ssd", key }).Stop(t.Context(), d.cluster(), "a", nil)
 	}
 	d.refuses(func() error { return replaced("projects/p/locations/us-west2/keyRings/r/cryptoKeys/k") }, model.ErrKeyRegion)
 	// Only the attempt reveals a missing grant. Without WithBootKeysOf, the rollback fails too.
@@ -164,7 +164,7 @@ func TestLateServiceAccount(t *testing.T) {
 	accounts := []string{"created@holdfast-test.iam.gserviceaccount.com", "changed@holdfast-test.iam.gserviceaccount.com", "replaced@holdfast-test.iam.gserviceaccount.com"}
 	c, cl := newCloud(t, emulator.Config{NewServiceAccounts: accounts}), modeltest.Cluster("a")
 	for n, account := range accounts {
-		p := c.open(func(c *Config) {
+		p := c.open(func(c *model.Config) {
 			c.ServiceAccount, c.API.RetryFor = account, time.Minute
 			if n == 2 {
 				c.BootDisk = "pd-ssd"
@@ -181,7 +181,7 @@ func TestLateServiceAccount(t *testing.T) {
 // No machine is stopped for an account that never appears.
 func TestUnknownServiceAccount(t *testing.T) {
 	d := deploy(t, emulator.Config{}, false, []string{"a"})
-	p := d.platform(func(c *Config) { c.ServiceAccount = "mistyped@holdfast-test.iam.gserviceaccount.com" })
+	p := d.platform(func(c *model.Config) { c.ServiceAccount = "mistyped@holdfast-test.iam.gserviceaccount.com" })
 	d.refuses(func() error { _, err := ensureAll(t.Context(), p, d.cluster(), nil); return err }, model.ErrUnknownAccount)
 }
 
@@ -190,7 +190,7 @@ func TestRateLimits(t *testing.T) {
 	clock := &refillingClock{}
 	c := newCloud(t, emulator.Config{RateLimit: 4, Clock: clock, OnCall: clock.refill})
 	c.Inject(emulator.Fault{Method: "compute.instances.insert", Call: 1, Operation: emulator.OperationRateExceeded(modeltest.Debian)})
-	p := c.open(func(c *Config) { c.API.RetryFor = time.Minute })
+	p := c.open(func(c *model.Config) { c.API.RetryFor = time.Minute })
 	c.ensure(p, modeltest.Cluster("a"))
 	c.settled(p, modeltest.Cluster("a"))
 	if clock.minutes.Load() == 0 {

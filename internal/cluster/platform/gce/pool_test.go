@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
 )
@@ -39,7 +40,7 @@ func TestUnmanagedPoolHidesNoRules(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	servers := modeltest.Cluster("b")
 	c.ensure(c.open(), servers)
-	unmanaged := c.open(func(cfg *Config) { cfg.UnmanagedFirewall = true })
+	unmanaged := c.open(func(cfg *model.Config) { cfg.UnmanagedFirewall = true })
 	c.ensure(unmanaged, poolOf("web", "a"))
 	if found, err := c.unconfigured().Find(t.Context(), "b"); err != nil || len(found.Machines.SSHRanges) == 0 {
 		t.Errorf("an import finds %+v, %v", found, err)
@@ -50,13 +51,13 @@ func TestUnmanagedPoolHidesNoRules(t *testing.T) {
 // One pool follows a new account, and the other is deleted. The rules are in a host project, which their descriptions record too.
 func TestLastPoolNarrowsRules(t *testing.T) {
 	c := newCloud(t, emulator.Config{Host: hostProject})
-	byAccount := func(cfg *Config) { cfg.ByServiceAccount = true }
+	byAccount := func(cfg *model.Config) { cfg.ByServiceAccount = true }
 	servers := modeltest.Cluster("a")
 	p := c.open(shared, byAccount)
 	for _, part := range []platform.Cluster{servers, poolOf("web", "b"), poolOf("db", "c")} {
 		c.ensure(p, part)
 	}
-	p = c.open(shared, byAccount, func(cfg *Config) { cfg.ServiceAccount = "other@holdfast-test.iam.gserviceaccount.com" })
+	p = c.open(shared, byAccount, func(cfg *model.Config) { cfg.ServiceAccount = "other@holdfast-test.iam.gserviceaccount.com" })
 	admitsAfter := func(err error, accounts int) {
 		t.Helper()
 		if err := errors.Join(err, p.NarrowAfterPool(t.Context(), servers.ID, nil)); err != nil {

@@ -272,7 +272,7 @@ func (f *preflightRun) checkNetwork() error {
 }
 
 // subnetwork checks that a node's subnetwork exists in the right region and network.
-func (f *preflightRun) subnetwork(node string, n Node, at string) error {
+func (f *preflightRun) subnetwork(node string, n machines.Node, at string) error {
 	what := "subnetwork " + cmp.Or(n.Subnetwork, f.p.cfg.SubnetworkPath(n)) + f.of(node)
 	if !strings.Contains(at, "/regions/"+model.RegionOf(n.Zone)+"/") {
 		return &problem.Cause{What: what, Err: fmt.Errorf("%w %s", errRegion, n.Zone), Next: "Specify one in " + model.RegionOf(n.Zone) + "."}
@@ -420,7 +420,7 @@ func (f *preflightRun) needs(todo model.Plan) map[string]map[string]float64 {
 		}
 		all[place][metric] += n
 	}
-	space := func(zone string, k DiskKind, gb int64) {
+	space := func(zone string, k machines.Disk, gb int64) {
 		switch k.Type {
 		case "pd-standard":
 			need(model.RegionOf(zone), "DISKS_TOTAL_GB", float64(gb))
@@ -478,7 +478,7 @@ func (f *preflightRun) needs(todo model.Plan) map[string]map[string]float64 {
 					if a.Do == model.CreateInstance {
 						need(region, "INSTANCES", 1)
 						need(region, ssdMetric, float64(i.SSDs*machines.LocalSSDGB))
-						space(i.Zone, DiskKind{Type: f.p.cfg.BootDiskType(i.MachineType)}, max(f.p.cfg.BootSizeGB, f.images[i.Image].GetDiskSizeGb()))
+						space(i.Zone, machines.Disk{Type: f.p.cfg.BootDiskType(i.MachineType)}, max(f.p.cfg.BootSizeGB, f.images[i.Image].GetDiskSizeGb()))
 					}
 				}
 			}

@@ -26,7 +26,7 @@ import (
 const hostProject = "example.com:acme-host"
 
 // shared puts the nodes into the subnetworks of hostProject.
-func shared(c *Config) {
+func shared(c *model.Config) {
 	c.Network = "projects/" + hostProject + "/global/networks/default"
 	for name, n := range c.Nodes {
 		n.Subnetwork = "default"
@@ -83,9 +83,9 @@ func (c *cloud) applying(p *Platform) func() error {
 }
 
 func TestSharedVPC(t *testing.T) {
-	for name, change := range map[string]func(*Config){
+	for name, change := range map[string]func(*model.Config){
 		"network and names": shared,
-		"subnetwork paths": func(c *Config) {
+		"subnetwork paths": func(c *model.Config) {
 			c.Network = ""
 			for name, n := range c.Nodes {
 				n.Subnetwork = "projects/" + hostProject + "/regions/" + model.RegionOf(n.Zone) + "/subnetworks/default"
@@ -140,7 +140,7 @@ func TestSharedVPCRefusals(t *testing.T) {
 	c.Deny(hostProject)
 	other := model.Firewall{Name: "holdfast-orders-nodes", Network: "projects/" + hostProject + "/global/networks/default", Direction: "INGRESS",
 		Protocols: []string{"tcp"}, Description: model.OwnerLine("another-id") + model.LineProject + "acme-staging"}
-	if err := c.google().Act(t.Context(), Config{}, model.Action{Do: model.CreateFirewall, Name: other.Name, Firewall: other}); err != nil {
+	if err := c.google().Act(t.Context(), model.Config{}, model.Action{Do: model.CreateFirewall, Name: other.Name, Firewall: other}); err != nil {
 		t.Fatal(err)
 	}
 	if _, id, _, err := c.open(shared).Adopt(t.Context()); id != "" || err != nil {
@@ -153,7 +153,7 @@ func TestUnmanagedFirewall(t *testing.T) {
 	c := newCloud(t, emulator.Config{Host: hostProject})
 	c.Deny(hostProject, "compute.firewalls.list", "compute.firewalls.create", "compute.networks.get")
 	c.Deny(modeltest.Project, "compute.firewalls.list")
-	p, cl := c.open(shared, func(c *Config) { c.UnmanagedFirewall = true }), modeltest.Cluster()
+	p, cl := c.open(shared, func(c *model.Config) { c.UnmanagedFirewall = true }), modeltest.Cluster()
 	if err := p.Preflight(t.Context(), cl); err != nil {
 		t.Fatal(err)
 	}
@@ -191,7 +191,7 @@ func TestMissingPermissionChangesNothing(t *testing.T) {
 
 	c.Deny(modeltest.Project, "compute.instances.start", "compute.disks.delete", string(iam.UseExternalIP))
 	c.ensure(p, cl)
-	c.refuses(c.applying(c.open(func(c *Config) { c.MachineType, c.Tags = "c3-standard-8", []string{"db"} })), model.ErrPermission, "compute.instances.start")
+	c.refuses(c.applying(c.open(func(c *model.Config) { c.MachineType, c.Tags = "c3-standard-8", []string{"db"} })), model.ErrPermission, "compute.instances.start")
 	c.refuses(func() error { return c.unconfigured().Destroy(t.Context(), modeltest.ClusterID, nil) }, model.ErrPermission, "compute.disks.delete")
 }
 
@@ -203,7 +203,7 @@ func TestPermissionsAreNotAlwaysTested(t *testing.T) {
 		}
 		c := newCloud(t, project)
 		c.Deny(modeltest.Project, "compute.disks.use") // as if it were granted with a condition
-		c.ensure(c.open(func(c *Config) { c.API.SkipPermissionCheck = skip }), modeltest.Cluster("a"))
+		c.ensure(c.open(func(c *model.Config) { c.API.SkipPermissionCheck = skip }), modeltest.Cluster("a"))
 	}
 }
 
@@ -212,18 +212,18 @@ func TestFailingProxyChangesNothing(t *testing.T) {
 	cl := modeltest.Cluster("a")
 	c.ensure(c.open(), cl)
 	cl.Nodes[0].Known = true
-	through := func(change func(*Config)) func() error {
-		p := c.open(change, func(c *Config) {
+	through := func(change func(*model.Config)) func() error {
+		p := c.open(change, func(c *model.Config) {
 			c.Access.Proxy = sshhost.ProxyCommand{"sh", "-c", `echo "4033: not authorized for $0" >&2; exit 1`, "{project}/{zone}/{instance}"}
 		})
-		p.cfg.Connect = func(c ssh.Config) (Connected, error) { return ssh.New(c) }
+		p.cfg.Connect = func(c ssh.Config) (model.Connected, error) { return ssh.New(c) }
 		return func() error {
 			_, err := p.Stops(t.Context(), cl, nil)
 			return err
 		}
 	}
-	c.refuses(through(func(c *Config) { c.Labels = nil }), sshhost.ErrProxy, "not authorized for holdfast-test/us-east4-a/orders-a", "35.235.240.0/20")
-	if err := through(func(c *Config) { c.SSHRanges = []string{"35.235.240.0/20"} })(); err != nil {
+	c.refuses(through(func(c *model.Config) { c.Labels = nil }), sshhost.ErrProxy, "not authorized for holdfast-test/us-east4-a/orders-a", "35.235.240.0/20")
+	if err := through(func(c *model.Config) { c.SSHRanges = []string{"35.235.240.0/20"} })(); err != nil {
 		t.Errorf("the remedy is refused: %v", err)
 	}
 }
@@ -234,10 +234,10 @@ func TestBucketNotices(t *testing.T) {
 		return g.subnetworks.Insert(ctx, &computepb.InsertSubnetworkRequest{Project: modeltest.Project, Region: "us-east4", RequestId: id, SubnetworkResource: &computepb.Subnetwork{
 			Name: new("private"), Network: new("global/networks/default"), IpCidrRange: new("10.9.0.0/24"), PrivateIpGoogleAccess: new(true)}})
 	})
-	isolated, private, nat := Node{Zone: "us-east4-a"}, Node{Zone: "us-east4-a", Subnetwork: "private"}, Node{Zone: "us-west2-a"}
+	isolated, private, nat := machines.Node{Zone: "us-east4-a"}, machines.Node{Zone: "us-east4-a", Subnetwork: "private"}, machines.Node{Zone: "us-west2-a"}
 	backup, readOnly := Bucket{URL: "gs://b/p", Write: true}, []string{"https://www.googleapis.com/auth/devstorage.read_only"}
 	for name, tc := range map[string]struct {
-		node     Node
+		node     machines.Node
 		bucket   Bucket
 		external bool
 		scopes   []string
@@ -258,7 +258,7 @@ func TestBucketNotices(t *testing.T) {
 		"credentials file":        {node: nat, bucket: Bucket{URL: "gs://b", Write: true, OwnCredentials: true}, scopes: readOnly},
 	} {
 		c.Deny(modeltest.Project, tc.deny)
-		p := c.open(func(c *Config) { c.Nodes["a"], c.External, c.Scopes = tc.node, tc.external, tc.scopes })
+		p := c.open(func(c *model.Config) { c.Nodes["a"], c.External, c.Scopes = tc.node, tc.external, tc.scopes })
 		var got []string
 		for _, n := range p.Notices(t.Context(), modeltest.Cluster("a"), []Bucket{tc.bucket}) {
 			got = append(got, n.What)
@@ -274,8 +274,8 @@ func TestBucketNotices(t *testing.T) {
 
 func TestLocalSSDIsNotRecovered(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	c.ensure(c.open(func(c *Config) {
-		c.Nodes["b"] = Node{Zone: "us-central1-a", MachineType: "n2-standard-4", DataDisk: machines.LocalSSD}
+	c.ensure(c.open(func(c *model.Config) {
+		c.Nodes["b"] = machines.Node{Zone: "us-central1-a", MachineType: "n2-standard-4", DataDisk: machines.LocalSSD}
 	}), modeltest.Cluster())
 	for _, i := range c.project().Instances {
 		options, ok := i.Scheduling.(*computepb.Scheduling)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
@@ -16,7 +17,7 @@ import (
 )
 
 // logins applies a configuration, and checks block-project-ssh-keys of each machine and the attributes that a plan warns of.
-func (d *deployment) logins(change func(*Config), blocked []string, warned ...string) {
+func (d *deployment) logins(change func(*model.Config), blocked []string, warned ...string) {
 	d.t.Helper()
 	p, cl := d.platform(change), d.want.Platform(modeltest.ClusterID, "", nil)
 	d.ensure(p, cl)
@@ -34,9 +35,9 @@ func (d *deployment) logins(change func(*Config), blocked []string, warned ...st
 
 func TestProjectKeysOfNewCluster(t *testing.T) {
 	d := deployIn(t, newLenientCloud, emulator.Config{}, false, []string{"a"})
-	d.logins(func(*Config) {}, []string{"TRUE"})
-	d.logins(func(c *Config) { c.BlockProjectKeys = new(false) }, []string{"FALSE"})
-	d.logins(func(*Config) {}, []string{"TRUE"})
+	d.logins(func(*model.Config) {}, []string{"TRUE"})
+	d.logins(func(c *model.Config) { c.BlockProjectKeys = new(false) }, []string{"FALSE"})
+	d.logins(func(*model.Config) {}, []string{"TRUE"})
 	d.harmless("changing the setting")
 }
 
@@ -47,11 +48,11 @@ func TestProjectKeysOfReleasedCluster(t *testing.T) {
 	d.harmless("the upgrade")
 	// Neither a replaced nor an added machine locks the operators out.
 	d.want.Nodes["b"] = spec.Node{Voter: true}
-	d.changes = append(d.changes, func(c *Config) { c.BootDisk, c.Nodes["b"] = "pd-ssd", Node{Zone: "us-east4-b"} })
-	d.logins(func(*Config) {}, []string{"", ""}, attribute)
+	d.changes = append(d.changes, func(c *model.Config) { c.BootDisk, c.Nodes["b"] = "pd-ssd", machines.Node{Zone: "us-east4-b"} })
+	d.logins(func(*model.Config) {}, []string{"", ""}, attribute)
 	d.ForgetCalls()
-	d.logins(func(c *Config) { c.BlockProjectKeys = new(true) }, []string{"TRUE", "TRUE"})
-	d.logins(func(*Config) {}, []string{"TRUE", "TRUE"})
+	d.logins(func(c *model.Config) { c.BlockProjectKeys = new(true) }, []string{"TRUE", "TRUE"})
+	d.logins(func(*model.Config) {}, []string{"TRUE", "TRUE"})
 	d.harmless("changing the setting")
 }
 
@@ -61,7 +62,7 @@ func TestProjectOSLogin(t *testing.T) {
 	if err := c.open().Preflight(t.Context(), modeltest.Cluster("a")); !errors.Is(err, errOSLogin) {
 		t.Errorf("a new cluster: %v", err)
 	}
-	for _, choice := range []func(*Config){func(c *Config) { c.OSLogin = true }, func(c *Config) { c.NoOSLogin = true }} {
+	for _, choice := range []func(*model.Config){func(c *model.Config) { c.OSLogin = true }, func(c *model.Config) { c.NoOSLogin = true }} {
 		if err := c.open(choice).Preflight(t.Context(), modeltest.Cluster("a")); err != nil {
 			t.Error(err)
 		}
@@ -72,6 +73,6 @@ func TestProjectOSLogin(t *testing.T) {
 	if err := d.platform().Preflight(t.Context(), d.cluster()); err != nil {
 		t.Errorf("an existing cluster: %v", err)
 	}
-	d.logins(func(*Config) {}, []string{"TRUE"}, "gce.os_login")
-	d.logins(func(c *Config) { c.NoOSLogin = true }, []string{"TRUE"})
+	d.logins(func(*model.Config) {}, []string{"TRUE"}, "gce.os_login")
+	d.logins(func(c *model.Config) { c.NoOSLogin = true }, []string{"TRUE"})
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
@@ -25,7 +26,7 @@ import (
 func TestResolvedSpellings(t *testing.T) {
 	c, one := newLenientCloud(t, emulator.Config{}), modeltest.Cluster("a")
 	spelled := func(image, account string) *Platform {
-		return c.open(func(cfg *Config) { cfg.Image, cfg.ServiceAccount, cfg.ByServiceAccount = image, account, true })
+		return c.open(func(cfg *model.Config) { cfg.Image, cfg.ServiceAccount, cfg.ByServiceAccount = image, account, true })
 	}
 	c.ensure(spelled("debian-cloud/debian-12", "default"), one)
 	i := c.project().Instances[0]
@@ -79,15 +80,15 @@ func TestRefusedBeforeCreation(t *testing.T) {
 	if one.Binary, err = os.Executable(); err != nil {
 		t.Fatal(err)
 	}
-	types := map[bool]func(*Config){
-		false: func(cfg *Config) { cfg.MachineType = "c4-standard-4" },
-		true: func(cfg *Config) {
+	types := map[bool]func(*model.Config){
+		false: func(cfg *model.Config) { cfg.MachineType = "c4-standard-4" },
+		true: func(cfg *model.Config) {
 			cfg.MachineType, cfg.Image = "c4a-standard-4", "projects/debian-cloud/global/images/family/debian-13-arm64"
 		},
 	}
 	own, foreign := types[runtime.GOARCH == "arm64"], types[runtime.GOARCH != "arm64"]
-	hyperdisk := func(cfg *Config) { cfg.SideDisk = DiskKind{Type: "hyperdisk-balanced"} }
-	otherKey := func(cfg *Config) { cfg.PublicKey, cfg.BootSizeGB = sshdtest.NewKey(t).Line(), 20 }
+	hyperdisk := func(cfg *model.Config) { cfg.SideDisk = machines.Disk{Type: "hyperdisk-balanced"} }
+	otherKey := func(cfg *model.Config) { cfg.PublicKey, cfg.BootSizeGB = sshdtest.NewKey(t).Line(), 20 }
 	if err := c.open(hyperdisk, foreign).Preflight(t.Context(), one); !errors.Is(err, sshhost.ErrArchitecture) {
 		t.Errorf("another architecture: %v", err)
 	}
@@ -101,7 +102,7 @@ func TestRefusedBeforeCreation(t *testing.T) {
 	if err := c.open(hyperdisk, own, otherKey).Preflight(t.Context(), one); !errors.Is(err, model.ErrOtherKey) {
 		t.Errorf("another key: %v", err)
 	}
-	c.ensure(c.open(hyperdisk, own, func(cfg *Config) { cfg.PublicKey += "\n" + sshdtest.NewKey(t).Line() }), one)
+	c.ensure(c.open(hyperdisk, own, func(cfg *model.Config) { cfg.PublicKey += "\n" + sshdtest.NewKey(t).Line() }), one)
 	if keys := c.project().Instances[0].Metadata[model.MetaKeys]; strings.Count(keys, "ops:ssh-") != 2 {
 		t.Errorf("two public keys: %s", keys)
 	}
@@ -113,7 +114,7 @@ func TestRefusedBeforeCreation(t *testing.T) {
 // A server whose zone has no instance group causes a warning, also in a plan without changes.
 func TestServerOutsideBalancer(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
-	p := c.open(func(cfg *Config) {
+	p := c.open(func(cfg *model.Config) {
 		cfg.InstanceGroups = []string{"zones/" + cfg.Nodes["a"].Zone + "/instanceGroups/servers"}
 	})
 	warns := func(all []problem.Error) bool {

@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -49,7 +50,7 @@ type scenario struct {
 	name    string
 	prepare func(c *cloud)
 	run     func(ctx context.Context, p *Platform) error
-	change  func(*Config) // applied to the configuration of run
+	change  func(*model.Config) // applied to the configuration of run
 	want    []string
 }
 
@@ -62,10 +63,10 @@ func larger() platform.Cluster {
 }
 
 // other changes many mutable settings of the configuration.
-func other(c *Config) {
+func other(c *model.Config) {
 	c.MachineType, c.ServiceAccount = "c3-standard-8", "other@holdfast-test.iam.gserviceaccount.com"
 	c.Labels, c.Tags = map[string]string{"team": "payments"}, []string{"db"}
-	c.Stores = []DiskKind{{Type: "hyperdisk-balanced", IOPS: 4000, ThroughputMiBs: 200}}
+	c.Stores = []machines.Disk{{Type: "hyperdisk-balanced", IOPS: 4000, ThroughputMiBs: 200}}
 	c.SSHRanges, c.User = []string{"198.51.100.0/24"}, "root"
 }
 
@@ -98,7 +99,7 @@ var scenarios = []scenario{
 			"address us-east4/holdfast-orders-a: of node a in us-east4-a",
 		}},
 	{name: "replace", prepare: func(c *cloud) { c.ensure(c.open(), modeltest.Cluster("a")) },
-		change: func(c *Config) { c.Image = "projects/debian-cloud/global/images/family/debian-13" },
+		change: func(c *model.Config) { c.Image = "projects/debian-cloud/global/images/family/debian-13" },
 		run: func(ctx context.Context, p *Platform) error {
 			_, err := ensureAll(ctx, p, modeltest.Cluster("a"), nil)
 			return err
@@ -221,11 +222,11 @@ func (s scenario) places(t *testing.T) []emulator.Fault {
 	return out
 }
 
-func (s scenario) changes() []func(*Config) {
+func (s scenario) changes() []func(*model.Config) {
 	if s.change == nil {
 		return nil
 	}
-	return []func(*Config){s.change}
+	return []func(*model.Config){s.change}
 }
 
 // fault runs the scenario with one failing call, runs it again if necessary, and checks the result.

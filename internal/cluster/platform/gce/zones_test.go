@@ -14,6 +14,7 @@ import (
 	"github.com/google/go-cmp/cmp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/gcefake/emulator"
@@ -63,7 +64,7 @@ func TestOwnZoneOut(t *testing.T) {
 	if _, err := p.Ensure(t.Context(), modeltest.Cluster(), nil); !errors.Is(err, model.ErrZoneUnresponsive) || !strings.Contains(c.machines()["b"], "RUNNING") {
 		t.Errorf("%v; machines %v", err, c.machines())
 	}
-	elsewhere := c.open(func(cfg *Config) { cfg.Nodes["a"] = Node{Zone: "us-east4-b"} })
+	elsewhere := c.open(func(cfg *model.Config) { cfg.Nodes["a"] = machines.Node{Zone: "us-east4-b"} })
 	if _, err := elsewhere.Ensure(t.Context(), modeltest.Cluster(), nil); !errors.Is(err, model.ErrZoneUnresponsive) {
 		t.Errorf("moving a hidden node to another zone: %v", err)
 	}

@@ -20,8 +20,8 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // TestLife creates a cluster, applies it again without changes, and destroys it without leftovers.
@@ -223,7 +223,7 @@ func TestRepair(t *testing.T) {
 		if m, err := f.Observe(t.Context()); err != nil || m["a"].Stores[0].Device != "" {
 			t.Errorf("observed: %+v %v", m, err)
 		}
-		if _, err := f.Node("a").Agent().Status(t.Context()); !errors.Is(err, agentapi.ErrUnreachable) {
+		if _, err := f.Node("a").Agent().Status(t.Context()); !errors.Is(err, problem.ErrAgentUnreachable) {
 			t.Errorf("the agent: %v", err)
 		}
 		f.start(t, f.ensure(t), "a")

@@ -138,7 +138,7 @@ func (n *node) status(ctx context.Context) (agentapi.Status, error) {
 		return n.Agent().Status(bound)
 	}
 	st, err := ask()
-	if !errors.Is(err, agentapi.ErrUnreachable) || lost(err) {
+	if !errors.Is(err, problem.ErrAgentUnreachable) || lost(err) {
 		return st, err
 	}
 	if _, err := n.host.Run(ctx, sshhost.Command{What: "checking the connection", Script: "exit 0", Idempotent: true, Timeout: responseTimeout}); err != nil {

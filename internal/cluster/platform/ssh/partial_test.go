@@ -18,10 +18,10 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost/sshdtest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // cutOff puts the last machine behind a relay and returns the relay.
@@ -72,12 +72,12 @@ func TestOneIsDown(t *testing.T) {
 			t.Error(err)
 		}
 		_, err = p.Node("c").Agent().Status(ctx)
-		wantError(t, err, agentapi.ErrUnreachable)
+		wantError(t, err, problem.ErrAgentUnreachable)
 		wantError(t, err, sshhost.ErrUnreachable, "cannot be reached over SSH")
 		_, err = p.Node("c").DialContext(ctx, "tcp", "127.0.0.1:1")
 		wantError(t, err, sshhost.ErrUnreachable, "node c: ")
 		_, err = p.Node("z").Agent().Status(ctx)
-		wantError(t, err, agentapi.ErrUnreachable)
+		wantError(t, err, problem.ErrAgentUnreachable)
 		wantError(t, err, errNoMachine)
 	})
 	t.Run("an apply is refused, and changes nothing", func(t *testing.T) {

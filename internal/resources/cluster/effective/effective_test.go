@@ -39,15 +39,15 @@ func TestObserved(t *testing.T) {
 		"drift with its own attribute": {
 			change: func(s *agentapi.Status) {
 				s.Spec.RaftLogStore.Verification.Interval = "60s"
-				s.Spec.WALFailover.Mode = spec.SideDisk
+				s.Spec.WALFailover.Mode = options.SideDisk
 			},
 			differ: func(e *Node) {
 				e.RaftLogStore.Verification.Interval = "60s"
-				e.WALFailover = Mode{spec.SideDisk, []string{"/n/b/side"}}
+				e.WALFailover = Mode{options.SideDisk, []string{"/n/b/side"}}
 			},
 		},
 		"a moved side disk": {
-			mode: spec.SideDisk,
+			mode: options.SideDisk,
 			change: func(s *agentapi.Status) {
 				s.Spec.SideDisk.Path, s.Side.Path = "/elsewhere", "/elsewhere"
 			},
@@ -57,10 +57,10 @@ func TestObserved(t *testing.T) {
 			},
 		},
 		"a transient failover is not drift": {
-			mode: spec.SideDisk,
+			mode: options.SideDisk,
 			change: func(s *agentapi.Status) {
 				s.Engine.Stores = &api.NodeStores{Stores: []api.Store{{Path: s.Stores[0].Path, EffectiveBackend: "wal",
-					Failover: api.Failover{Mode: spec.SideDisk, Active: agentapi.Secondary, SwitchCount: 1, Sides: []api.Side{{Path: "/n/b/side", Armed: true}}}}}}
+					Failover: api.Failover{Mode: options.SideDisk, Active: agentapi.Secondary, SwitchCount: 1, Sides: []api.Side{{Path: "/n/b/side", Armed: true}}}}}}
 				s.Problems = []agentapi.Problem{{What: "a disk hangs"}}
 			},
 		},

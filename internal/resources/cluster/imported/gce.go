@@ -11,6 +11,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
@@ -53,7 +54,7 @@ func (f *Config) side() config.Disk {
 
 // cloudOf reconstructs the "gce" attribute from existing machines for an import. It holds the values that the nodes
 // share, and omits defaults.
-func cloudOf(project string, m gce.Machines) config.GCE {
+func cloudOf(project string, m model.Machines) config.GCE {
 	o := config.GCE{
 		Project: project, Network: nonDefault(strings.TrimPrefix(m.Network, "projects/"+project+"/global/networks/"), ""), Image: cmp.Or(m.Image, config.Image), BootDiskType: nonDefault(m.BootDisk, ""),
 		ServiceAccount: nonDefault(m.ServiceAccount, ""), Scopes: m.Scopes, Labels: m.Labels, Tags: m.Tags, External: m.External,

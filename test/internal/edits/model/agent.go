@@ -11,6 +11,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits"
 )
 
@@ -90,14 +91,14 @@ func (a agent) PutSpec(_ context.Context, spec *agentapi.Spec, _ agentapi.Secret
 		lost := !spec.IsClient() && spec.Stores[0].Disk.Made && a.disk() == nil
 		switch {
 		case a.script != nil:
-			err = &agentapi.Error{What: "the agent is busy"}
+			err = &problem.Cause{What: "the agent is busy"}
 		case dryRun:
 			res.Operations = a.stepOperations(spec)
 			if lost {
 				res.Operations = append(res.Operations, agentapi.Operation{Part: agentapi.PartDisks, Text: "format the blank disk", Lost: true})
 			}
 		case lost && !spec.ReplaceLost:
-			err = &agentapi.Error{What: "the store is lost", Why: "its disk is blank"}
+			err = &problem.Cause{What: "the store is lost", Why: "its disk is blank"}
 		default:
 			a.accept(spec)
 			a.w.acted()

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
 	gcemodel "github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits"
@@ -15,7 +14,7 @@ import (
 
 // inventory returns the cluster's resources in the emulator.
 func (w *World) inventory() gcemodel.Observed {
-	cfg := gce.Config{Place: gce.Place{Project: "holdfast-test", Cluster: clusterName}}.WithDefaults()
+	cfg := gcemodel.Config{Place: gcemodel.Place{Project: "holdfast-test", Cluster: clusterName}}.WithDefaults()
 	cfg.API.Transport = &process{w: w}
 	client := compute.New(cfg)
 	defer client.Close()

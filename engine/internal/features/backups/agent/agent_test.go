@@ -25,6 +25,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 
 	"filippo.io/age"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/checksum"
 )
 
 // memStore is an in-memory destination.
@@ -212,7 +214,7 @@ func TestFailures(t *testing.T) {
 		// A backup that fails verification is discarded, and the last good one is kept.
 		c.shelf.set(func(s *memStore) { s.err, s.damage = nil, true })
 		c.after(3 * time.Hour)
-		if s := c.agents[0].Status(); !errors.Is(s.Failure, backup.ErrDamaged) || !slices.Equal(c.shelf.names(), last) {
+		if s := c.agents[0].Status(); !errors.Is(s.Failure, checksum.ErrDamaged) || !slices.Equal(c.shelf.names(), last) {
 			t.Errorf("after corruption: archives %v, status %+v", c.shelf.names(), s)
 		}
 		c.shelf.set(func(s *memStore) { s.damage = false })

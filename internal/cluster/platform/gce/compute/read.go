@@ -193,7 +193,7 @@ func (c *Client) getFirewall(ctx context.Context, project, name string) (out mod
 func diskOf(d *computepb.Disk) model.Disk {
 	out := model.Disk{
 		Name: d.GetName(), Zone: model.LastSegment(d.GetZone()), SizeGB: d.GetSizeGb(), Labels: d.GetLabels(), Fingerprint: d.GetLabelFingerprint(), Status: d.GetStatus(),
-		Kind: model.DiskKind{Type: model.LastSegment(d.GetType()), IOPS: d.GetProvisionedIops(), ThroughputMiBs: d.GetProvisionedThroughput()},
+		Kind: machines.Disk{Type: model.LastSegment(d.GetType()), IOPS: d.GetProvisionedIops(), ThroughputMiBs: d.GetProvisionedThroughput()},
 		Used: d.GetLastAttachTimestamp()+d.GetSourceSnapshot()+d.GetSourceInstantSnapshot()+d.GetSourceDisk()+d.GetSourceImage()+d.GetSourceStorageObject() != "",
 		ID:   d.GetId(), Origin: model.OriginOf(d.GetDescription()), Key: machines.ParseKey(d.GetDiskEncryptionKey().GetKmsKeyName()),
 	}

@@ -14,6 +14,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"google.golang.org/protobuf/reflect/protoreflect"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 )
@@ -46,7 +47,7 @@ func TestEveryFieldIsCompared(t *testing.T) {
 		func(c *model.Config) {
 			c.ByServiceAccount, c.External, c.BootDisk, c.BootSizeGB = true, true, "pd-ssd", 20
 			c.KMSKey = "projects/p/locations/global/keyRings/r/cryptoKeys/k"
-			c.Nodes["a"] = model.Node{Zone: "us-east4-a", Subnetwork: "default", Address: "10.128.0.2"}
+			c.Nodes["a"] = machines.Node{Zone: "us-east4-a", Subnetwork: "default", Address: "10.128.0.2"}
 		},
 	} {
 		cfg := modeltest.Config()

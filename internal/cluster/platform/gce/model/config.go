@@ -58,12 +58,8 @@ type Connected interface {
 	ObserveExcept(ctx context.Context, omitted []string) (map[string]platform.Machine, error)
 }
 
-// These types describe a cluster's machines, and are shared with package spec.
-type (
-	Machines = machines.Cluster
-	Node     = machines.Node
-	DiskKind = machines.Disk
-)
+// Machines names the field of Config that describes a cluster's machines. The type is shared with package spec.
+type Machines = machines.Cluster
 
 // API configures access to the Compute Engine API. None of it may be stored in the Terraform state.
 type API struct {
@@ -147,7 +143,7 @@ func (c Config) WithDefaults() Config {
 	if len(c.Scopes) == 0 {
 		c.Scopes = []string{DefaultScope}
 	}
-	nodes := map[string]Node{}
+	nodes := map[string]machines.Node{}
 	for name, n := range c.Nodes {
 		n.MachineType = cmp.Or(n.MachineType, c.MachineType)
 		n.Image = cmp.Or(n.Image, c.Image)
@@ -268,14 +264,14 @@ func (c Config) checkNodes(check func(field, value string, ok bool, err error, n
 func (c Config) NodeNames() []string { return slices.Sorted(maps.Keys(c.Nodes)) }
 
 // store returns the kind of the i-th data disk on a machine type.
-func (c Config) store(i int, machineType string) DiskKind {
+func (c Config) store(i int, machineType string) machines.Disk {
 	return fitted(c.configuredStore(i), machineType)
 }
 
-func (c Config) configuredStore(i int) DiskKind { return c.Stores[min(i, len(c.Stores)-1)] }
+func (c Config) configuredStore(i int) machines.Disk { return c.Stores[min(i, len(c.Stores)-1)] }
 
 // fitted returns a configured kind with the type that it has on a machine type.
-func fitted(k DiskKind, machineType string) DiskKind {
+func fitted(k machines.Disk, machineType string) machines.Disk {
 	k.Type = hardware.DiskType(k.Type, machineType)
 	return k
 }

@@ -24,14 +24,14 @@ type Found struct {
 // Reconstruct reconstructs a cluster's configuration from its resources. If nodes differ in a cluster-wide setting, the first
 // node's value is used, and a plan shows the others as drift.
 func Reconstruct(cfg Config, id string, have Observed) Found {
-	cfg = Config{Place: Place{Project: cfg.Project, Cluster: cfg.Cluster}, Machines: Machines{Nodes: map[string]Node{}}}
+	cfg = Config{Place: Place{Project: cfg.Project, Cluster: cfg.Cluster}, Machines: Machines{Nodes: map[string]machines.Node{}}}
 	f := Found{Cluster: platform.Cluster{Name: cfg.Cluster, ID: id}}
 	for _, d := range have.Disks {
-		cfg.Nodes[d.Node()] = Node{Zone: d.Zone, DataDisk: d.Labels[LabelData]} // include nodes whose machine was deleted
+		cfg.Nodes[d.Node()] = machines.Node{Zone: d.Zone, DataDisk: d.Labels[LabelData]} // include nodes whose machine was deleted
 	}
 	slices.SortFunc(have.Instances, func(a, b Instance) int { return strings.Compare(a.Node(), b.Node()) })
 	for k, i := range have.Instances {
-		cfg.Nodes[i.Node()] = Node{Zone: i.Zone, Subnetwork: i.Subnetwork, MachineType: i.MachineType, Image: i.Image, Address: i.Address, DataDisk: i.Labels[LabelData]}
+		cfg.Nodes[i.Node()] = machines.Node{Zone: i.Zone, Subnetwork: i.Subnetwork, MachineType: i.MachineType, Image: i.Image, Address: i.Address, DataDisk: i.Labels[LabelData]}
 		if k > 0 {
 			continue
 		}
@@ -88,7 +88,7 @@ func (c *Config) readDisks(disks []Disk, into *platform.Cluster) {
 }
 
 // configuredKind returns the kind that was configured for the role of d. Existing disks keep their type, so the newest has it.
-func configuredKind(d Disk, disks []Disk) DiskKind {
+func configuredKind(d Disk, disks []Disk) machines.Disk {
 	for _, other := range disks {
 		if other.Role() == d.Role() && other.Created.After(d.Created) {
 			d = other
@@ -100,7 +100,7 @@ func configuredKind(d Disk, disks []Disk) DiskKind {
 			continue
 		}
 		if mixed { // the performance of one series' disks would be requested for the others too
-			return DiskKind{Type: configured}
+			return machines.Disk{Type: configured}
 		}
 		d.Kind.Type = configured
 		return d.Kind

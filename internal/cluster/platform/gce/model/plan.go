@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -238,7 +239,7 @@ func planDisks(want WantedNode, machine *Instance, disks map[string]Disk, addres
 }
 
 // KindText describes a disk's kind and size.
-func KindText(k DiskKind, sizeGB int64) string {
+func KindText(k machines.Disk, sizeGB int64) string {
 	s := fmt.Sprintf("%s, %d GB", k.Type, sizeGB)
 	if k.IOPS != 0 {
 		s += fmt.Sprintf(", %d IOPS", k.IOPS)
@@ -250,7 +251,7 @@ func KindText(k DiskKind, sizeGB int64) string {
 }
 
 // tuned describes the differences in provisioned performance. Values that are not configured are ignored.
-func tuned(want, have DiskKind) string {
+func tuned(want, have machines.Disk) string {
 	var out []string
 	if want.IOPS != 0 && want.IOPS != have.IOPS {
 		out = append(out, fmt.Sprintf("%d → %d IOPS", have.IOPS, want.IOPS))

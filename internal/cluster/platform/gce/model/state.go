@@ -19,7 +19,7 @@ import (
 // Disk is the observed or desired state of a persistent disk.
 type Disk struct {
 	Name, Zone string
-	Kind       DiskKind
+	Kind       machines.Disk
 	SizeGB     int64
 	Key        machines.Key
 	Labels     map[string]string
@@ -250,7 +250,7 @@ func (c Config) node(p platform.Cluster, name, network string) WantedNode {
 	labels = With(labels, LabelPool, p.Pool)
 	out := WantedNode{Name: name, ChoosesKeys: c.BlockProjectKeys != nil}
 	from := Origin{ID: p.ID, Cluster: c.Cluster, Node: name, Zone: n.Zone, BlocksKeys: true}
-	add := func(role string, configured DiskKind, size int64) {
+	add := func(role string, configured machines.Disk, size int64) {
 		kind, from := fitted(configured, n.MachineType), from
 		from.FollowsSeries = followsSeries[configured.Type]
 		out.Disks = append(out.Disks, Disk{Name: DiskName(c.Cluster, name, role), Zone: n.Zone, Origin: from, Kind: kind, Key: c.DiskKey(), SizeGB: gigabytes(size), Labels: With(labels, LabelDisk, role, LabelOwnership, OwnershipLabel(p.Ownership))})
@@ -297,7 +297,7 @@ func (c Config) node(p platform.Cluster, name, network string) WantedNode {
 
 // SubnetworkPath returns the API path of a node's subnetwork. The empty string selects the network's automatic subnetwork
 // in the region.
-func (c Config) SubnetworkPath(n Node) string {
+func (c Config) SubnetworkPath(n machines.Node) string {
 	switch {
 	case n.Subnetwork == "":
 		return c.Subnetworks[RegionOf(n.Zone)]

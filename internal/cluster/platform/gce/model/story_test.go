@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model/modeltest"
 )
@@ -149,7 +150,7 @@ func without(o model.Observed, p model.Plan) model.Observed {
 func configured(t *testing.T, d *datadriven.TestData) (model.Config, platform.Cluster) {
 	t.Helper()
 	cfg, c := modeltest.Config().WithDefaults(), modeltest.Cluster("a", "b")
-	each := func(f func(n *model.Node)) {
+	each := func(f func(n *machines.Node)) {
 		for name, n := range cfg.Nodes {
 			f(&n)
 			cfg.Nodes[name] = n
@@ -167,13 +168,13 @@ func configured(t *testing.T, d *datadriven.TestData) (model.Config, platform.Cl
 		case key == "local":
 			setLocal(&cfg, arg.Vals)
 		case key == "type":
-			each(func(n *model.Node) { n.MachineType = value })
+			each(func(n *machines.Node) { n.MachineType = value })
 		case key == "image":
-			each(func(n *model.Node) { n.Image = value })
+			each(func(n *machines.Node) { n.Image = value })
 		case key == "gb":
 			c.Stores[0].SizeBytes = number(t, value) * model.GiB
 		case key == "iops":
-			cfg.Stores = []model.DiskKind{{Type: "hyperdisk-balanced", IOPS: number(t, value), ThroughputMiBs: 140}}
+			cfg.Stores = []machines.Disk{{Type: "hyperdisk-balanced", IOPS: number(t, value), ThroughputMiBs: 140}}
 		case key == "stores":
 			c.Stores = slices.Repeat(c.Stores, int(number(t, value)))
 		case key == "account":
@@ -191,7 +192,7 @@ func configured(t *testing.T, d *datadriven.TestData) (model.Config, platform.Cl
 		case key == "network":
 			cfg.Network = value
 		case key == "address":
-			each(func(n *model.Node) { n.Address = value })
+			each(func(n *machines.Node) { n.Address = value })
 		case key == "by-account":
 			cfg.ByServiceAccount = true
 		case strings.HasPrefix(key, "label:"):

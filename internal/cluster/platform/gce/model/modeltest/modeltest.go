@@ -32,8 +32,8 @@ func Config() model.Config {
 		Place: model.Place{Project: Project, Cluster: "orders", BootTimeout: 10 * time.Second},
 		Machines: model.Machines{
 			Network: "default", MachineType: "c3-standard-4", Image: Debian,
-			Nodes:  map[string]model.Node{"a": {Zone: "us-east4-a"}, "b": {Zone: "us-central1-a"}, "c": {Zone: "us-west2-a"}},
-			Stores: []model.DiskKind{{Type: "hyperdisk-balanced", IOPS: 3000, ThroughputMiBs: 140}}, SideDisk: model.DiskKind{Type: "pd-ssd"},
+			Nodes:  map[string]machines.Node{"a": {Zone: "us-east4-a"}, "b": {Zone: "us-central1-a"}, "c": {Zone: "us-west2-a"}},
+			Stores: []machines.Disk{{Type: "hyperdisk-balanced", IOPS: 3000, ThroughputMiBs: 140}}, SideDisk: machines.Disk{Type: "pd-ssd"},
 			ServiceAccount: "node@holdfast-test.iam.gserviceaccount.com", SSHRanges: []string{"203.0.113.0/24"},
 			Labels: map[string]string{"team": "orders"}, User: "ops", PublicKey: HostKeyType + " " + HostKey + " ops@desk",
 		},
@@ -73,7 +73,7 @@ func Applied(cfg model.Config, c platform.Cluster) model.Observed {
 		i.Subnetwork = "projects/holdfast-test/regions/" + model.RegionOf(i.Zone) + "/subnetworks/default"
 		i.Disks = append([]model.Attachment{{Device: model.BootRole, Disk: i.Name, Boot: true, AutoDelete: true}}, i.Disks...)
 		o.Instances = append(o.Instances, i)
-		boot := model.Disk{Name: i.Name, Zone: i.Zone, Labels: model.With(i.Labels, model.LabelDisk, model.BootRole), Kind: model.DiskKind{Type: cmp.Or(i.BootType, "pd-balanced")}, SizeGB: cmp.Or(i.BootGB, 10)}
+		boot := model.Disk{Name: i.Name, Zone: i.Zone, Labels: model.With(i.Labels, model.LabelDisk, model.BootRole), Kind: machines.Disk{Type: cmp.Or(i.BootType, "pd-balanced")}, SizeGB: cmp.Or(i.BootGB, 10)}
 		for k, d := range append(slices.Clone(w.Disks), boot) {
 			d.Status, d.User, d.Used = "READY", i.Name, true
 			if k == 0 {
