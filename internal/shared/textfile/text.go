@@ -12,15 +12,14 @@ package textfile
 
 import (
 	"bytes"
+	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
 	"os"
 	"strings"
+	"unicode/utf16"
 	"unicode/utf8"
-
-	"golang.org/x/text/encoding/unicode"
-	"golang.org/x/text/transform"
 )
 
 // Error is a mistake in a text, with its position. It never quotes a value, which may be a secret.
@@ -113,13 +112,28 @@ func Text(b []byte) ([]byte, error) {
 // Normalize removes a byte-order mark from b and converts its line endings to "\n". It converts UTF-16 with a byte-order
 // mark, which PowerShell's > writes, to UTF-8.
 func Normalize(b []byte) []byte {
-	// The decoder would replace half of a UTF-16 code unit with a valid character, and so hide that the file is truncated.
-	if len(b)%2 != 0 && (bytes.HasPrefix(b, []byte("\xff\xfe")) || bytes.HasPrefix(b, []byte("\xfe\xff"))) {
-		return append(Normalize(b[:len(b)-1]), 0xff) // this byte is invalid in UTF-8
+	switch {
+	case bytes.HasPrefix(b, []byte("\xef\xbb\xbf")):
+		b = b[3:]
+	case bytes.HasPrefix(b, []byte("\xff\xfe")):
+		b = fromUTF16(b[2:], binary.LittleEndian)
+	case bytes.HasPrefix(b, []byte("\xfe\xff")):
+		b = fromUTF16(b[2:], binary.BigEndian)
 	}
-	b, _, _ = transform.Bytes(unicode.BOMOverride(transform.Nop), b) // neither transformer refuses any input
 	b = bytes.ReplaceAll(b, []byte("\r\n"), []byte("\n"))
 	return bytes.ReplaceAll(b, []byte("\r"), []byte("\n")) // otherwise a leading comment would extend over the whole file
+}
+
+func fromUTF16(b []byte, order binary.ByteOrder) []byte {
+	units := make([]uint16, len(b)/2)
+	for i := range units {
+		units[i] = order.Uint16(b[2*i:])
+	}
+	text := []byte(string(utf16.Decode(units)))
+	if len(b)%2 != 0 {
+		text = append(text, 0xff) // keep a truncated character invalid in UTF-8
+	}
+	return text
 }
 
 // at returns an Error positioned at a byte offset in text.

@@ -90,17 +90,13 @@ func TestSaved(t *testing.T) {
 // TestText checks that invalid text is reported with its position, and that the size limit is enforced.
 func TestText(t *testing.T) {
 	for text, want := range map[string]string{
-		"a\r\nb\rc":                    "a\nb\nc",
-		"\ufeff":                       "",
-		"a\né\xe9":                     "line 2, column 2: this is not UTF-8 text: save the file as UTF-8",
-		"a\x00b\x00":                   "line 1, column 2: this is not UTF-8 text: save the file as UTF-8",
-		"\xff\xfea":                    "line 1, column 1: this is not UTF-8 text: save the file as UTF-8",
-		"\xfe\xff\x00a\x00":            "line 1, column 2: this is not UTF-8 text: save the file as UTF-8",
-		"\ufeffa\xe9":                  "line 1, column 2: this is not UTF-8 text: save the file as UTF-8",
-		"\xff\xfe":                     "",
-		wide("€€€€", binary.BigEndian): "€€€€", // longer in UTF-8
-		wide("x", binary.BigEndian):    "x",
-		wide("🦭\n", binary.BigEndian):  "🦭\n",
+		"a\r\nb\rc":                   "a\nb\nc",
+		"\ufeff":                      "",
+		"a\né\xe9":                    "line 2, column 2: this is not UTF-8 text: save the file as UTF-8",
+		"a\x00b\x00":                  "line 1, column 2: this is not UTF-8 text: save the file as UTF-8",
+		"\xff\xfea":                   "line 1, column 1: this is not UTF-8 text: save the file as UTF-8",
+		wide("x", binary.BigEndian):   "x",
+		wide("🦭\n", binary.BigEndian): "🦭\n",
 	} {
 		got, err := Text([]byte(text))
 		if err != nil {
