@@ -35,6 +35,7 @@ var textBoundaries = map[string]string{
 	"consulagent.isRefusal":  "Consul's API has no error codes",
 	"failover.readStable":    "raft.StableStore defines a missing key by its text",
 	"membership.optional":    "raft.StableStore defines a missing key by its text",
+	"plan.lenientProblem":    "0.6.0 reports two different problems with the same kind",
 	"command.flagError":      "package flag has no typed errors",
 	"handshake.causeOf":      "package tls has no type for a missing certificate",
 	"logs.Parse":             "the YAML parser has no typed errors",
