@@ -213,11 +213,18 @@ func (s dataset) checkCascade(t *testing.T, p *process) {
 	}
 }
 
+// respell converts a duration from the spelling of releases up to 0.6.0 to that of Consul.
+var respell = strings.NewReplacer(`MaxTokenTTL = "48h"`, `MaxTokenTTL = "48h0m0s"`).Replace
+
 // containsAll reports each line of want that got lacks.
 func containsAll(t *testing.T, when string, got, want []string) {
 	t.Helper()
+	found := map[string]bool{}
+	for _, line := range got {
+		found[respell(line)] = true
+	}
 	for _, line := range want {
-		if !slices.Contains(got, line) {
+		if !found[respell(line)] {
 			t.Errorf("%s: missing or changed: %s", when, line)
 		}
 	}

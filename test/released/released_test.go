@@ -56,9 +56,12 @@ func TestPreviousRelease(t *testing.T) {
 	}
 }
 
-// forEachRelease runs a test for all releases in parallel. With -update, it runs only for the recorded one.
+// forEachRelease runs a test for all releases in parallel. With -update, it runs only for the recorded one, and
+// ends before the parallel tests start, which may read its files.
 func forEachRelease(t *testing.T, test func(*testing.T, release)) {
-	t.Parallel()
+	if *update == "" {
+		t.Parallel()
+	}
 	for _, r := range releases {
 		if *update != "" && !r.recording() {
 			continue

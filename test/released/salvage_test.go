@@ -19,7 +19,7 @@ func TestSalvage(t *testing.T) { forEachRelease(t, checkSalvage) }
 
 func checkSalvage(t *testing.T, r release) {
 	if r.recording() {
-		t.Skip("TestStores is still writing the stores")
+		t.Skip("TestStores has not written the stores yet")
 	}
 	for _, backend := range []string{"wal", "boltdb"} {
 		t.Run(backend, func(t *testing.T) {
