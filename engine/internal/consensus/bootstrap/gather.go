@@ -26,6 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/lineage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
@@ -52,6 +53,8 @@ type announcement struct {
 	NodeID  string `json:"node_id,omitempty"`
 	StoreID string `json:"store_id,omitempty"` // as in Options
 	Version string `json:"version,omitempty"`
+	// Release is sent by a server that has a cluster. The previous release omits it.
+	Release build.Release `json:"release,omitempty"`
 	// Invites asks a server without a cluster to join that of the sender.
 	Invites bool `json:"invites,omitempty"`
 

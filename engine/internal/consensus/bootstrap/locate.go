@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // Servers may return at new addresses, or at each other's. Every address that a server knows is therefore only a hint. If a
@@ -58,6 +59,7 @@ func (l *Locator) announce() announcement {
 	return announcement{
 		Founder: quorum.Founder{Name: l.cfg.Node, Address: l.cfg.AdvertiseAddress},
 		Cluster: l.cfg.Cluster, Datacenter: l.cfg.Datacenter, ClusterID: l.mux.ClusterID(), Servers: l.servers(), StoreID: l.cfg.StoreID,
+		Release: build.Current,
 	}
 }
 

@@ -9,11 +9,14 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/quorum"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/belonging"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // findings are the results of one round of a Gatherer.
@@ -21,6 +24,7 @@ type findings struct {
 	responses []belonging.Response // of all addresses that have responded
 	servers   []announcement       // of the other servers that this one may join, each once
 	foreign   []string             // why it may not join the rest
+	unproven  []string             // configured addresses whose cluster may be this server's, although they decline the proof of the key
 }
 
 // round contacts all addresses concurrently.
@@ -32,8 +36,12 @@ func (g *Gatherer) round(ctx context.Context, configured []string) (found findin
 		wg.Go(func() {
 			var a announcement
 			err := g.mux.Exchange(ctx, peernet.Peer{Addr: address}, discoveryRoute, self, &a)
+			unproven := err != nil && slices.Contains(configured, address) && g.mayBeOlderMember(ctx, address, err)
 			mu.Lock()
 			defer mu.Unlock()
+			if unproven {
+				found.unproven = append(found.unproven, address)
+			}
 			if errors.Is(err, peernet.ErrKey) {
 				found.foreign = append(found.foreign, err.Error())
 				return
@@ -56,8 +64,18 @@ func (g *Gatherer) round(ctx context.Context, configured []string) (found findin
 	}
 	wg.Wait()
 	slices.Sort(found.foreign)
+	slices.Sort(found.unproven)
 	g.remember(found.servers)
 	return found
+}
+
+// mayBeOlderMember reports whether an exchange has failed with a server that may belong to this one's cluster, and be too old to
+// prove the gossip key. A server that states its release would have proved the key if it had one, so it is a neighbour.
+func (g *Gatherer) mayBeOlderMember(ctx context.Context, address string, failed error) bool {
+	self := announcement{Founder: quorum.Founder{Name: g.cfg.Node}, Cluster: g.cfg.Cluster} // without an address, it is not remembered
+	var a announcement
+	return g.mux.AskUnproven(ctx, failed, peernet.Peer{Addr: address}, discoveryRoute, self, &a) &&
+		a.ClusterID != "" && a.Release == 0 && g.refuses(address, &a) == ""
 }
 
 // addresses returns those to contact in a round, and for each whether an operator has chosen it.
@@ -96,6 +114,10 @@ func (g *Gatherer) findCluster(ctx context.Context, configured []string, found f
 	self := g.cfg.node(configured)
 	self.Founder = g.announce().Expect > 1
 	verdict := belonging.Decide(self, found.responses)
+	if verdict.ClusterID == "" && len(found.unproven) > 0 {
+		return nil, fmt.Sprintf("a cluster of this name responds at %s, but does not prove the gossip key. If that is this server's cluster, "+
+			"upgrade its servers to %v first, and give them the same encrypt. Otherwise correct retry_join", strings.Join(found.unproven, ", "), build.Previous)
+	}
 	if verdict.ClusterID == "" {
 		return nil, ""
 	}

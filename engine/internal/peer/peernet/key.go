@@ -13,6 +13,8 @@ import (
 	"net"
 	"time"
 
+	"github.com/hashicorp/go-hclog"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/portlimit"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/keyproof"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
@@ -184,6 +186,18 @@ func declinesProof(err error) bool {
 	_, notTLS := errors.AsType[tls.RecordHeaderError](err)
 	_, broken := errors.AsType[*net.OpError](err)
 	return notTLS || errors.Is(err, io.EOF) || broken && !isTimeout(err) && !enrollproto.IsBusy(err)
+}
+
+// AskUnproven repeats an Exchange without the proof of the key, if its error may mean that the other node has declined that
+// proof. It reports whether a response has arrived. Anyone may have sent it, so it must grant nothing.
+func (m *Mux) AskUnproven(ctx context.Context, failed error, to Peer, r Route, request, response any) bool {
+	declined := errors.Is(failed, errUnprovenPeer) || declinesProof(failed)
+	if m.proof != RequiredProof || !declined {
+		return false
+	}
+	keyless := NewMux(Options{Node: m.node, Network: m.network, Logger: hclog.NewNullLogger()})
+	defer keyless.Close()
+	return keyless.Exchange(ctx, to, r, request, response) == nil
 }
 
 // lackOfKey explains why another node has refused a connection without a proof.
