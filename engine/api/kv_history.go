@@ -195,7 +195,7 @@ type KVRestorePoint struct {
 	Ago time.Duration
 	// Except has the prefixes of the keys that stay as they are.
 	Except []string
-	// ExceptKeys has single keys that stay as they are. It needs format level 16.
+	// ExceptKeys has single keys that stay as they are.
 	ExceptKeys []string
 }
 
@@ -299,6 +299,11 @@ type KVRestored struct {
 // RestoreKeys atomically returns keys to a restore point, whose At must be set. index is that of the diff. It changes nothing and
 // fails with status 409 if an affected key has changed since the diff or is locked.
 func (c *Client) RestoreKeys(ctx context.Context, p KVRestorePoint, index uint64) (done KVRestored, err error) {
+	if len(p.ExceptKeys) > 0 {
+		if err := c.requireFloor(ctx, p.Partition); err != nil {
+			return done, fmt.Errorf("nothing was restored: checking that the servers can omit single keys: %w", err)
+		}
+	}
 	q := p.query(Page{})
 	q.Set("cas", strconv.FormatUint(index, 10))
 	err = c.callHistory(ctx, request{method: http.MethodPut, path: kvRestorePath + p.Key, query: q}, &done)

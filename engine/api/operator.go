@@ -11,6 +11,8 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 // StatusLeader returns the server RPC address of the partition's leader, or "" if the node knows no leader.
@@ -66,6 +68,16 @@ func (c *Client) Level(ctx context.Context, partition string) (Level, error) {
 	var l Level
 	err := c.getJSON(ctx, "/v1/operator/level", partitionQuery(partition), &l)
 	return l, err
+}
+
+// requireFloor returns an error unless the servers are known to support formatlevel.Floor. It precedes a destructive request with
+// a parameter that limits it, which Consul and unsupported releases would ignore. It requires operator read permission.
+func (c *Client) requireFloor(ctx context.Context, partition string) error {
+	l, err := c.Level(ctx, partition)
+	if err == nil && max(l.Level, l.Known) < formatlevel.Floor {
+		return fmt.Errorf("not all servers are known to support format level %d: start those that are down, and upgrade the older ones", formatlevel.Floor)
+	}
+	return err
 }
 
 // RaiseLevel allows a partition to write the newest formats that all its servers support. Afterwards, versions without

@@ -13,16 +13,27 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-func TestKeepACLsIsNotSentToOlderServers(t *testing.T) {
-	srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.Method == http.MethodPut {
-			t.Error("the snapshot was sent")
+func TestLimitedRestoresAreNotSentToOlderServers(t *testing.T) {
+	for level, sends := range map[string]bool{
+		`{"level": 5, "known": 5}`:   false,
+		`{"level": 16, "known": 16}`: false,
+		`{"level": 16, "known": 0}`:  false,
+		`{"level": 16, "known": 17}`: true,
+		`{"level": 17, "known": 0}`:  true,
+	} {
+		srv := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+			if r.Method == http.MethodPut && !sends {
+				t.Errorf("%s: %s was sent", level, r.URL)
+			}
+			fmt.Fprint(w, level)
+		}))
+		t.Cleanup(srv.Close)
+		c := client(t, srv.Listener.Addr().String())
+		if err := c.RestoreSnapshot(t.Context(), strings.NewReader("x"), 1, api.Restore{KeepACLs: true}); (err == nil) != sends {
+			t.Errorf("%s: restoring a snapshot: %v", level, err)
 		}
-		fmt.Fprint(w, `{"level": 5, "known": 5}`)
-	}))
-	defer srv.Close()
-	err := client(t, srv.Listener.Addr().String()).RestoreSnapshot(t.Context(), strings.NewReader("x"), 1, api.Restore{KeepACLs: true})
-	if err == nil || !strings.Contains(err.Error(), "needs level 6") {
-		t.Errorf("got %v", err)
+		if _, err := c.RestoreKeys(t.Context(), api.KVRestorePoint{ExceptKeys: []string{"k"}}, 1); (err == nil) != sends {
+			t.Errorf("%s: restoring keys: %v", level, err)
+		}
 	}
 }

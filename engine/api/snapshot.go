@@ -100,8 +100,7 @@ func (c *Client) sendSnapshot(ctx context.Context, method string, archive io.Rea
 		q.Set("only-empty", "")
 	}
 	if o.KeepACLs {
-		// Consul, which has no levels, would ignore the parameter and replace the ACLs.
-		if _, err := c.Level(ctx, ""); err != nil {
+		if err := c.requireFloor(ctx, ""); err != nil {
 			return fmt.Errorf("nothing was restored: checking that the servers can keep their ACLs: %w", err)
 		}
 		q.Set("keep-acls", "")

@@ -25,6 +25,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // A Node is what a node knows about itself.
@@ -74,6 +75,8 @@ type Response struct {
 	Founder bool
 	// Chosen means that an operator has asked the two nodes to join.
 	Chosen bool
+	// TooOld means that it runs a release before the previous one.
+	TooOld bool
 }
 
 // Evidence is the reason why a node belongs to a cluster. It completes a sentence that starts with "because".
@@ -144,6 +147,8 @@ func (n *Node) Refuses(r *Response) string {
 		return fmt.Sprintf("%s belongs to the cluster %.64q, but this node belongs to %q", r.Address, r.Cluster, n.Cluster)
 	case differ(n.ClusterID, r.ClusterID):
 		return fmt.Sprintf("%s belongs to the cluster with the ID %.64q, but cluster.id of this node is %s", r.Address, r.ClusterID, n.ClusterID)
+	case r.TooOld:
+		return fmt.Sprintf("%s runs a release before %v: upgrade all servers to %[2]v first, or start the former binary on this node", r.Address, build.Previous)
 	}
 	return ""
 }

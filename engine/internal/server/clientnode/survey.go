@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/frontend"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 )
 
 // seedPatience is how long an address has to respond before the next one is tried too, so that dead machines do not delay a start.
@@ -94,7 +95,7 @@ func survey(ctx context.Context, addresses []string, self *belonging.Node, ask q
 		case <-impatient:
 		}
 	}
-	others := func(r belonging.Response) bool { return r.ClusterID != verdict.ClusterID }
+	others := func(r belonging.Response) bool { return r.ClusterID != verdict.ClusterID || r.TooOld }
 	return finding{verdict, slices.DeleteFunc(responses, others)}, errors.Join(errs...)
 }
 
@@ -138,7 +139,14 @@ func (c *Client) clusterAt(ctx context.Context, via http.RoundTripper, address s
 		return r, fmt.Errorf("%s: %w", address, err)
 	}
 	r.Name, r.Cluster, r.ClusterID, r.Datacenter, r.Origin = s.Node, s.Cluster, s.ClusterID, s.Datacenter, s.Origin
+	r.TooOld = isTooOld(&s, c.cfg.Version)
 	return r, nil
+}
+
+// isTooOld reports whether a status is that of a release before the previous one. Whoever builds a binary chooses its version,
+// so that counts only if the node's own is not too old as well, and if the server omits its datacenter, as those releases do.
+func isTooOld(s *api.NodeStores, ownVersion string) bool {
+	return build.VersionTooOld(s.Version) && !build.VersionTooOld(ownVersion) && s.Datacenter == ""
 }
 
 // query decodes one server's response to a request of the node itself.
