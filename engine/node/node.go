@@ -257,8 +257,8 @@ func (n *Node) prepare(ctx context.Context, clock *stores.Deadline) error {
 	if err := n.front.CheckPorts(); err != nil {
 		return err
 	}
-	if n.stores.BelowFloor() {
-		if err := clock.Extend(askTimeout, func() error { return n.refuseOlderServers(ctx) }); err != nil {
+	if first := n.stores.FirstBelowFloor(); first >= 0 {
+		if err := clock.Extend(askTimeout, func() error { return refuseOlderServers(ctx, n.cfg, first) }); err != nil {
 			return err
 		}
 	}

@@ -15,11 +15,11 @@ import (
 // ErrOlderServer is returned by Start and Wait if another server runs a release before the previous one.
 var ErrOlderServer = membership.ErrOlderServer
 
-// refuseOlderServers returns ErrOlderServer if a server that responds is too old. It opens no listener, and writes nothing.
-func (n *Node) refuseOlderServers(ctx context.Context) error {
+// refuseOlderServers returns ErrOlderServer if a server that responds for the partition of a store is too old. It opens no
+// listener, and writes nothing.
+func refuseOlderServers(ctx context.Context, cfg Config, store int) error {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	cfg := n.cfg
 	cfg.Network = impatientNetwork{cfg.Network}
 	cfg.Logger = hclog.NewNullLogger()
 	if cfg.Gossip != nil && cfg.Security == nil { // such a server cannot prove the gossip key, and its response grants nothing
@@ -30,5 +30,5 @@ func (n *Node) refuseOlderServers(ctx context.Context) error {
 	self := Server{Name: cfg.Node, Address: cfg.AdvertiseAddress}
 	front := frontend.New(cfg.frontend())
 	defer front.Close()
-	return membership.CheckOthers(ctx, front.Mux().Endpoint(PartitionName(0)), self, cfg.Servers)
+	return membership.CheckOthers(ctx, front.Mux().Endpoint(PartitionName(store)), self, cfg.Servers)
 }

@@ -166,10 +166,13 @@ func (p *Pending) Founding() bootstrap.Founding { return p.founding }
 func (p *Pending) Start(ctx context.Context, nodeID string) (*Node, error) {
 	cfg, f := p.cfg, &p.founding
 	cfg.ClusterID, cfg.NodeID, cfg.Servers, cfg.Joins = f.ClusterID, nodeID, f.Servers, f.Joins
+	err := refuseOlderServers(ctx, cfg, 0) // before Adopt pauses the port, at which the other founders ask too
 	p.front.Adopt(ctx, cfg.ClusterID, cfg.NodeID, cfg.Servers)
 	closing, cancel := context.WithTimeout(ctx, cfg.OpenTimeout)
 	defer cancel()
-	err := p.release(closing)
+	if err == nil {
+		err = p.release(closing)
+	}
 	if err == nil && cfg.FindServers { // first, or a restart could take the server for the only one
 		err = bootstrap.SaveServers(cfg.Stores[0].Path, bootstrap.KnownServers{Servers: f.Servers, Joins: f.Joins})
 	}

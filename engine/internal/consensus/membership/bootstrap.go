@@ -114,10 +114,10 @@ func (m *Manager) bootstrap(ctx context.Context) error {
 	for delay := minRetry; ; {
 		state := *m.logState.Load()
 		greetings := m.greetAll(ctx)
-		states, unresponsive, levels := survey(greetings)
-		if err := refuseOlder(levels); err != nil {
+		if err := refuseOlderGreeted(greetings); err != nil {
 			return err
 		}
+		states, unresponsive, levels := survey(greetings)
 		founder := st.Identity.New && state != quorum.Lost
 		step, err := m.lineage.bootstrap(quorum.NextBootstrapStep(state, states, m.opts.New || st.Identity.New), greetings, founder)
 		if err != nil {

@@ -40,46 +40,51 @@ func refuseOlder(levels map[string]uint64) error {
 		"Or stop all servers, and start each with this binary", ErrOlderServer, build.Previous, strings.Join(older, ", "))
 }
 
-// CheckOthers returns ErrOlderServer if one of the other servers responds, and is too old. It needs no log, and changes nothing.
-func CheckOthers(ctx context.Context, endpoint *peernet.Endpoint, self contract.Server, servers []contract.Server) error {
-	h := hello{Level: kv.LatestLevel(), Node: self.Name, ID: self.Name, Address: self.Address}
-	levels := map[string]uint64{}
-	var mu sync.Mutex // guards levels
-	var wg sync.WaitGroup
-	for _, s := range servers {
-		if s.Name == self.Name {
-			continue
-		}
-		wg.Go(func() {
-			level := supportedLevel(ctx, endpoint, peernet.Peer{ID: s.Name, Addr: s.Address}, &h)
-			mu.Lock()
-			defer mu.Unlock()
-			levels[s.Name] = level
-		})
+// refuseOlderGreeted is refuseOlder for the responses to hellos. If a leader already serves at the floor, an older server is a
+// stray that it does not admit, and no reason to stop this one.
+func refuseOlderGreeted(greetings []greeting) error {
+	if slices.ContainsFunc(greetings, func(g greeting) bool { return g.ActiveLevel >= formatlevel.Floor }) {
+		return nil
 	}
-	wg.Wait()
+	_, _, levels := survey(greetings)
 	return refuseOlder(levels)
 }
 
-// supportedLevel returns the latest level that a server supports, or 0 if that is unknown.
-func supportedLevel(ctx context.Context, endpoint *peernet.Endpoint, to peernet.Peer, h *hello) uint64 {
+// CheckOthers greets the other servers, and decides as refuseOlderGreeted does. It needs no log, and changes nothing.
+func CheckOthers(ctx context.Context, endpoint *peernet.Endpoint, self contract.Server, servers []contract.Server) error {
+	h := hello{Level: kv.LatestLevel(), Node: self.Name, ID: self.Name, Address: self.Address}
+	greetings := make([]greeting, len(servers))
+	var wg sync.WaitGroup
+	for i, s := range servers {
+		if s.Name != self.Name {
+			wg.Go(func() {
+				greetings[i] = greeting{server: s, helloResponse: askLevels(ctx, endpoint, peernet.Peer{ID: s.Name, Addr: s.Address}, &h)}
+			})
+		}
+	}
+	wg.Wait()
+	return refuseOlderGreeted(greetings)
+}
+
+// askLevels returns the response of a server to a hello. Its levels are 0 if they are unknown.
+func askLevels(ctx context.Context, endpoint *peernet.Endpoint, to peernet.Peer, h *hello) helloResponse {
 	var response helloResponse
 	err := endpoint.Exchange(ctx, to, h, &response)
 	if errors.Is(err, peernet.ErrRejected) {
 		// Release 0.1.0 has no hellos. A later one rejects them only until it starts, which precedes forwarded calls.
 		conn, refused := endpoint.Dial(ctx, to, peernet.KindForward)
 		if refused != nil {
-			return 0
+			return helloResponse{}
 		}
 		_ = conn.Close() // nothing was sent
 		if err = endpoint.Exchange(ctx, to, h, &response); errors.Is(err, peernet.ErrRejected) {
-			return formatlevel.V1
+			return helloResponse{hello: hello{Level: formatlevel.V1}}
 		}
 	}
 	if err != nil {
-		return 0
+		return helloResponse{}
 	}
-	return response.Level
+	return response
 }
 
 // AllowFloor implements replica.Peers. It stops this server if another is too old.

@@ -35,6 +35,24 @@ func TestAllowFloor(t *testing.T) {
 	}
 }
 
+func TestRefuseOlderGreeted(t *testing.T) {
+	const floor = formatlevel.Floor
+	stray := greeting{server: contract.Server{Name: "a"}, helloResponse: helloResponse{hello: hello{Level: floor - 1}}}
+	for name, tc := range map[string]struct {
+		active uint64
+		want   error
+	}{
+		"no leader":                {0, ErrOlderServer},
+		"a leader below the floor": {floor - 1, ErrOlderServer},
+		"a leader at the floor":    {floor, nil},
+	} {
+		other := greeting{server: contract.Server{Name: "b"}, helloResponse: helloResponse{hello: hello{Level: floor}, ActiveLevel: tc.active}}
+		if err := refuseOlderGreeted([]greeting{stray, other}); !errors.Is(err, tc.want) {
+			t.Errorf("%s: got %v, want %v", name, err, tc.want)
+		}
+	}
+}
+
 func TestCheckOthers(t *testing.T) {
 	supports := func(level uint64) func(net.Conn, string) {
 		return func(conn net.Conn, _ string) {

@@ -74,12 +74,13 @@ func Lock(o Options) (_ *Set, err error) {
 // ID returns the ID of the first store.
 func (set *Set) ID() string { return set.stores[0].id.StoreID }
 
-// BelowFloor reports whether the first store has a log that may be below formatlevel.Floor. Otherwise no server of an older
-// release can serve it.
-func (set *Set) BelowFloor() bool {
-	first := set.stores[0]
-	has, err := first.partitions()
-	return first.id.Level < formatlevel.Floor && (len(has) > 0 || err != nil)
+// FirstBelowFloor returns the position of the first store whose log may be below formatlevel.Floor, or -1. No server of an older
+// release can serve the other logs.
+func (set *Set) FirstBelowFloor() int {
+	return slices.IndexFunc(set.stores, func(st *openStore) bool {
+		has, err := st.partitions()
+		return st.id.Level < formatlevel.Floor && (len(has) > 0 || err != nil)
+	})
 }
 
 // AwaitSetup reports whether the cluster's setup was not known to be complete when this process started.
