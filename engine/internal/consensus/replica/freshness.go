@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/readiness"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
 const (
@@ -37,6 +38,8 @@ type freshness struct {
 	current  *readiness.Contact // like contact, but a follower counts only appends whose commit index it has applied
 
 	forwarding atomic.Pointer[forwarding] // nil before the first leader other than this server
+
+	whyBelowFloor atomic.Pointer[string] // nil unless an attempt to raise the level to the floor has failed
 
 	startedEmpty atomic.Bool // there was no log
 
@@ -105,7 +108,7 @@ func (r *Replica) watchCatchUp(log raft.LogStore) {
 			}
 			if done && time.Since(asked) >= floorRetry {
 				asked = time.Now()
-				r.Spawn(r.requestFloor)
+				r.Spawn(func() { r.reachFloor(false) })
 			}
 			poll = time.After(catchUpInterval)
 		}
@@ -208,6 +211,9 @@ func checkInterval(v *LeaderInfo, age, heartbeatTimeout time.Duration) time.Dura
 }
 
 func (r *Replica) errCatchingUp() error {
+	if why := r.fresh.whyBelowFloor.Load(); why != nil && r.belowFloor() {
+		return fmt.Errorf("%w: the format level of partition %q has not risen to %d yet: %s", contract.ErrNotReady, r.name, formatlevel.Floor, *why)
+	}
 	return fmt.Errorf("%w: partition %q has not caught up with a leader since the node started: retry, or use another node", contract.ErrNotReady, r.name)
 }
 

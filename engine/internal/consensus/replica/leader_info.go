@@ -6,6 +6,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -136,13 +137,18 @@ func (r *Replica) catchUpLocked(v *LeaderInfo) {
 
 // catchUp waits until all entries of earlier terms are applied, raises older data to the floor, and then lets the leader serve reads.
 func (r *Replica) catchUp(v *LeaderInfo) {
-	err := r.Wait(r.raft.Barrier(0))
-	if err == nil {
-		err = r.raiseToFloor(r.ctx, true)
-	}
-	if err != nil {
+	if err := r.Wait(r.raft.Barrier(0)); err != nil {
 		r.log.Debug("the new leader did not become ready to serve reads", "term", v.Term, "error", err)
 		return
+	}
+	for !r.reachFloor(true) {
+		select {
+		case <-time.After(floorRetry):
+		case <-v.Changed:
+			return
+		case <-r.ctx.Done():
+			return
+		}
 	}
 	r.leaderInfo.markReady(v)
 }

@@ -17,7 +17,7 @@ import (
 // No request is served below formatlevel.Floor. A leader raises older data to it before it is ready, and a follower has not caught up
 // before it has applied that. Features therefore see a lower level only while the log is replayed.
 
-// floorRetry is the interval at which a follower repeats its request for the raise.
+// floorRetry is the interval at which a server repeats its attempt at the raise.
 const floorRetry = time.Second
 
 func (r *Replica) belowFloor() bool { return r.machine.Level() < formatlevel.Floor }
@@ -44,11 +44,17 @@ func (r *Replica) raiseToFloor(ctx context.Context, leads bool) error {
 	return nil
 }
 
-// requestFloor is raiseToFloor for a follower.
-func (r *Replica) requestFloor() {
-	if err := r.raiseToFloor(r.ctx, false); err != nil {
-		r.log.Debug("the format level has not risen to the floor yet", "error", err)
+// reachFloor calls raiseToFloor, and reports whether it has succeeded. It keeps the cause of a failure for Ready, and logs a new one.
+func (r *Replica) reachFloor(leads bool) bool {
+	err := r.raiseToFloor(r.ctx, leads)
+	if err == nil || r.ctx.Err() != nil {
+		return err == nil
 	}
+	why := err.Error()
+	if was := r.fresh.whyBelowFloor.Swap(&why); was == nil || *was != why {
+		r.log.Warn("this server serves nothing until the format level has risen", "level", r.machine.Level(), "needed", formatlevel.Floor, "because", why)
+	}
+	return false
 }
 
 // requireLevel returns an error unless the cluster has the floor, and the level of op. Levels only rise, so the local state is enough

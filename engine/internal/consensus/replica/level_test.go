@@ -6,6 +6,7 @@ package replica
 import (
 	"context"
 	"errors"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -39,8 +40,17 @@ func TestLeaderServesOnlyAfterTheRaiseToTheFloor(t *testing.T) {
 			t.Fatalf("before the other servers have responded: level %d, write: %v", l.machine.Level(), err)
 		}
 
+		last := l.raft.LastIndex()
+		for range 3 {
+			synctest.Sleep(floorRetry)
+			l.elect()
+		}
+		if err := l.errCatchingUp(); l.raft.LastIndex() != last || !strings.Contains(err.Error(), "no majority has responded") {
+			t.Fatalf("the retries have appended %d entries, and report %v", l.raft.LastIndex()-last, err)
+		}
+
 		peers.answered.Store(true)
-		l.elect()
+		synctest.Sleep(floorRetry)
 		if _, err := l.Replica.Apply(t.Context(), put); err != nil || !<-l.read(contract.Default) || l.machine.Level() != formatlevel.Floor {
 			t.Fatalf("afterwards: level %d, write: %v", l.machine.Level(), err)
 		}
