@@ -445,7 +445,7 @@ func TestDamagedRecords(t *testing.T) {
 		err := agent.Run(t.Context(), n.options())
 		e, ok := errors.AsType[*problem.Cause](err)
 		if !ok || !strings.Contains(e.Why, tc.says) || e.Next == "" {
-			t.Errorf("%s of %q: %+v, want an agentapi.Error that contains %q", tc.name, tc.text, err, tc.says)
+			t.Errorf("%s of %q: %+v, want a problem.Cause that contains %q", tc.name, tc.text, err, tc.says)
 		}
 		if err := os.Remove(filepath.Join(n.dir, tc.name)); err != nil {
 			t.Fatal(err)
