@@ -4,12 +4,13 @@
 package daemon
 
 import (
+	"cmp"
 	"errors"
+	"fmt"
 	"io/fs"
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 
 	"github.com/hashicorp/go-hclog"
@@ -27,13 +28,15 @@ import (
 // gossipPortFile is an empty file in the data directory of a client node that listens on ports.serf_lan.
 const gossipPortFile = "use-serf-lan"
 
-// hasRunAsClient reports whether Holdfast has used a directory, or may have. It ignores other files, because Consul may have
-// left them. Releases up to 0.6.0 wrote config-checked.
-func hasRunAsClient(dir string) bool {
-	return slices.ContainsFunc([]string{"config-checked", nameFile, "members.json", "acl-mode.json"}, func(name string) bool {
-		found, err := findFile(dir, name)
-		return found || err != nil
-	})
+// hasRunAsClient reports whether Holdfast has used a directory. With an error it returns true, because it may have. It ignores
+// other files, because Consul may have left them. Releases up to 0.6.0 wrote config-checked.
+func hasRunAsClient(dir string) (bool, error) {
+	for _, name := range []string{"config-checked", nameFile, "members.json", "acl-mode.json"} {
+		if found, err := findFile(dir, name); found || err != nil {
+			return true, err
+		}
+	}
+	return false, nil
 }
 
 // findFile reports whether a directory has a file. It returns an error if that cannot be determined.
@@ -56,6 +59,8 @@ type clientPort struct {
 	// once keeps a reload from reading the data disk, which may hang.
 	once   sync.Once
 	gossip bool
+	// err is set if the directory could not be read. It prevents a start, but not a validation, which another user may run.
+	err error
 }
 
 // choose moves a new client node to ports.serf_lan, unless that is disabled.
@@ -64,8 +69,12 @@ func (p *clientPort) choose(c *engineconfig.Config) {
 		return
 	}
 	p.once.Do(func() {
-		recorded, _ := findFile(c.Client.Dir, gossipPortFile)
-		p.gossip = recorded || !hasRunAsClient(c.Client.Dir)
+		recorded, recordErr := findFile(c.Client.Dir, gossipPortFile)
+		used, usedErr := hasRunAsClient(c.Client.Dir)
+		p.gossip = recorded || !used
+		if err := cmp.Or(recordErr, usedErr); err != nil {
+			p.err = fmt.Errorf("read which port this client node uses: %w", err)
+		}
 	})
 	if !p.gossip || c.Listeners.Gossip == "" {
 		return
@@ -78,7 +87,10 @@ func (p *clientPort) choose(c *engineconfig.Config) {
 
 // recordClientPort creates gossipPortFile and consulChecksFile in a new directory. It must return before the node writes anything else there.
 func recordClientPort(c *engineconfig.Config, log hclog.Logger) {
-	if !mayUseGossipPort(c) || hasRunAsClient(c.Client.Dir) {
+	if !mayUseGossipPort(c) {
+		return
+	}
+	if used, _ := hasRunAsClient(c.Client.Dir); used { // the start has refused a directory that cannot be read
 		return
 	}
 	for _, name := range []string{gossipPortFile, consulChecksFile} {

@@ -10,6 +10,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -67,5 +68,19 @@ func TestClientNodeKeepsItsPort(t *testing.T) {
 	}
 	if c := loadConsulClient(t, "", ""); c.Client.Advertise != "127.0.0.1:8300" {
 		t.Errorf("without a directory, the node advertises %s", c.Client.Advertise)
+	}
+}
+
+func TestUnreadableDirectoryDecidesNoPort(t *testing.T) {
+	for _, name := range []string{gossipPortFile, "members.json"} {
+		dir := t.TempDir()
+		if err := os.Symlink(name, filepath.Join(dir, name)); err != nil { // a loop fails for root too
+			t.Fatal(err)
+		}
+		l := newLoader(&command.Env{Getenv: func(string) string { return "" }}, flag.NewFlagSet("agent", flag.ContinueOnError), engineconfig.ConsulDefaults)
+		l.input.Fragments = []string{fmt.Sprintf("node_name = \"k\"\ndata_dir = %q", dir)}
+		if _, err := l.load(); !errors.Is(err, syscall.ELOOP) {
+			t.Errorf("%s cannot be read, and the start returns %v", name, err)
+		}
 	}
 }

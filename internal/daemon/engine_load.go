@@ -103,6 +103,9 @@ func (l *loader) load() (*engineconfig.Config, error) {
 	if err != nil {
 		return nil, said.Placed(err)
 	}
+	if l.port.err != nil {
+		return nil, l.port.err
+	}
 	if err := addDeclaredTokens(c); err != nil {
 		return nil, err
 	}

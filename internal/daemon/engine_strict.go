@@ -26,7 +26,8 @@ const (
 func hasStrictChecks(f *engineconfig.File) bool {
 	if isClient(f) {
 		recorded, _ := findFile(f.DataDir, consulChecksFile)
-		return f.DataDir == "" || !recorded && hasRunAsClient(f.DataDir)
+		used, _ := hasRunAsClient(f.DataDir)
+		return f.DataDir == "" || !recorded && used
 	}
 	first := firstStore(f)
 	if first.ID != "" { // a host agent has created it
