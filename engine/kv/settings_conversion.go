@@ -47,13 +47,18 @@ func (s Settings) Conversion() map[string]*string {
 	return change
 }
 
-// explicitResets returns a change that stores the default of a setting whose reset would make it implicitly false again.
+// explicitResets returns a change that stores the default of acl.enforce_agent_tokens if its reset would make it implicitly false
+// again. A reset of the history does make it false, because an apply of 0.6.0 resets it whenever the configuration omits it.
 func (s Settings) explicitResets(change map[string]*string) map[string]*string {
-	for _, name := range implicitSettings {
-		if value, changed := change[name]; changed && value == nil && s.predates(name) {
-			change = maps.Clone(change)
-			change[name] = new("true")
-		}
+	const name = settings.EnforceAgentTokens
+	if value, changed := change[name]; changed && value == nil && s.predates(name) {
+		change = maps.Clone(change)
+		change[name] = new("true")
 	}
 	return change
+}
+
+// LeftTokensUnenforced reports whether a cluster that predates acl.enforce_agent_tokens has ACLs, and has not enabled it.
+func (s Settings) LeftTokensUnenforced() bool {
+	return s.predates(settings.EnforceAgentTokens) && s.Enabled(settings.ACL) && !s.Enabled(settings.EnforceAgentTokens)
 }

@@ -55,9 +55,13 @@ func TestConversionOfSettings(t *testing.T) {
 				t.Errorf("%d settings were converted: %s", len(before.Conversion()), d)
 			}
 
+			if got := after.LeftTokensUnenforced(); got != (tc.added[tokens] == "false") {
+				t.Errorf("LeftTokensUnenforced is %t", got)
+			}
+
 			change(map[string]*string{history: nil, tokens: nil})
-			if s := m.Settings(); !s.Enabled(history) || !s.Enabled(tokens) || len(s.Conversion()) > 0 {
-				t.Errorf("after a reset, the settings %v lack their defaults, or would be converted again", s.Set)
+			if s := m.Settings(); s.Enabled(history) != (tc.founded >= formatlevel.V14) || !s.Enabled(tokens) {
+				t.Errorf("after a reset, the history is %s and the tokens are %s", s.Value(history), s.Value(tokens))
 			}
 		})
 	}

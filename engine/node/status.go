@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/agenthttp"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/clusterstatus"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/conversion"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/hostinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -108,6 +109,7 @@ func (n *Node) problems(now time.Time) (found []api.Problem) {
 	add(health.Unenforced, n.access.Problem(), n.front.ACLProblem(enabled))
 	add(health.Services, n.access.RefusalsProblem())
 	if p := n.partitions[0]; p.LeaderInfo().Self { // the settings are the same on all servers
+		add(health.LenientDefault, conversion.Problem(p.State().Settings()))
 		add(health.ReadableSecrets, n.access.SecretsProblem())
 		add(health.Credential, n.access.MethodsProblem(now))
 		add(health.TokenEnding, n.access.TokensProblem(now))

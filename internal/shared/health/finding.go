@@ -81,7 +81,7 @@ const (
 	Weak               Kind = "weak_security"
 	Revoked            Kind = "certificates_revoked"
 	ReadableSecrets    Kind = "readable_secrets"
-	LenientDefault     Kind = "lenient_default" // only engines of the previous release report it
+	LenientDefault     Kind = "lenient_default"
 	Overridden         Kind = "configuration_overridden"
 	KeyIgnored         Kind = "key_ignored"
 	Services           Kind = "services_not_synced"

@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/go-hclog"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/feature"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
@@ -50,8 +51,14 @@ func convert(ctx context.Context, state *kv.StateMachine, l feature.Leader, log 
 	for name := range change {
 		log.Info("stored a setting of an older cluster", "name", name, "value", now.Value(name))
 	}
-	if change[settings.EnforceAgentTokens] != nil && !now.Enabled(settings.EnforceAgentTokens) {
-		log.Warn("any node can register any service: give every service a token, and set " + settings.EnforceAgentTokens + " to true")
-	}
 	return true
+}
+
+// Problem reports that a cluster has kept acl.enforce_agent_tokens false, until an operator enables it. Otherwise it returns nil.
+func Problem(s kv.Settings) *api.Problem {
+	if !s.LeftTokensUnenforced() {
+		return nil
+	}
+	return &api.Problem{What: settings.EnforceAgentTokens + " is false", Why: "any node can register any service",
+		Next: "Give every service a token that has service:write on it, and set " + settings.EnforceAgentTokens + " to true."}
 }
