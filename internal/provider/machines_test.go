@@ -404,6 +404,7 @@ func TestAccAdopt(t *testing.T) {
 		f.machines[name].spec = (&agentapi.Spec{Cluster: of, Node: name, BindAddress: m.Address, Servers: servers, TLS: &agentapi.TLS{},
 			Stores:   []agentapi.StoreSpec{{Path: m.Stores[0].Path, Disk: m.Stores[0].Disk}},
 			SideDisk: &agentapi.SideDisk{Path: m.SideDisk.Path, Disk: m.SideDisk.Disk}}).WithDefaults()
+		f.machines[name].spec.WALFailover.Mode = "side-disk"
 		f.machines[name].silent = true
 	}
 	refused := errorPattern(`The existing cluster does not match the configuration`, `node c: voter is false, not true`)

@@ -122,9 +122,8 @@ deletion_protection = false`), "deletion_protection: true → false", "certifica
 	}
 }
 
-// A cluster file keeps the former defaults of an existing cluster, like a Terraform state. The test fails if Plan does not adapt
-// the omitted attributes.
-func TestFileKeepsFormerDefaults(t *testing.T) {
+// An omitted attribute has the same default in a new cluster and in an existing one.
+func TestFileHasOneDefault(t *testing.T) {
 	t.Parallel()
 	f := newFarm(t)
 	planOf := func(more string) (*manage.Cluster, *manage.Plan) {
@@ -149,9 +148,12 @@ func TestFileKeepsFormerDefaults(t *testing.T) {
 	if _, err := former.Apply(t.Context(), p, t.Logf); err != nil {
 		t.Fatal(err)
 	}
-	_, p = planOf(omitted)
-	warns := slices.ContainsFunc(p.Warnings, func(w problem.Error) bool { return w.What == "The side disks are unused" })
-	if p.Action != manage.None || len(p.Errors) > 0 || !warns {
+	restart := plan.Restart{Node: "a", Reasons: []string{"wal_failover.mode"}}.Operation()
+	if _, p = planOf(omitted); p.Action != manage.Update || len(p.Errors) > 0 || !p.Operations.Allows(restart) {
 		t.Errorf("the plan of an existing cluster is %+v", p)
+	}
+	f.with("a", func(m *machine) { m.silent = true })
+	if _, p = planOf(omitted); p.Action != manage.Resume || !p.Operations.Allows(restart) {
+		t.Errorf("the plan of a stopped cluster is %+v", p)
 	}
 }

@@ -116,3 +116,13 @@ func CheckAdoptedUnchanged(is, want spec.Cluster, known map[string]Known) []prob
 	refuse("nodes", "Configure the current nodes. You can add others after adopting the cluster.", added)
 	return all
 }
+
+// CheckAdoptedFailover refuses to adopt a cluster with another failover mode, which would restart its engines.
+func CheckAdoptedFailover(is, want spec.Cluster) []problem.Error {
+	if is.FailoverMode == want.FailoverMode {
+		return nil
+	}
+	return []problem.Error{{Field: "wal_failover.mode", What: "The existing cluster does not match the configuration",
+		Why:  fmt.Sprintf("its failover mode is %s, not %s", is.FailoverMode, want.FailoverMode),
+		Next: fmt.Sprintf("Set wal_failover = { mode = %q }. You can change the mode after adopting the cluster.", is.FailoverMode)}}
+}

@@ -4,7 +4,7 @@
 package plan
 
 import (
-	"slices"
+	"strings"
 	"testing"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -22,29 +22,20 @@ func TestUpgradeAndTokensOfServices(t *testing.T) {
 		return n
 	}
 	for _, tc := range []struct {
-		name            string
-		a, b            observe.Node
-		settings        map[string]string
-		member          string
-		refused, leaves bool
-		unchecked       []string
+		name     string
+		a, b     observe.Node
+		settings map[string]string
+		refusal  string // a part of its reason
 	}{
-		{name: "already enforced", a: reporting(other), b: reporting(other), member: "a"},
-		{name: "all have tokens", a: reporting(unenforced), b: reporting(other), member: "a", leaves: true},
-		{name: "a token is missing", a: reporting(unenforced), b: reporting(wouldFail), member: "a", refused: true, leaves: true, unchecked: []string{"b"}},
-		{name: "an engine is stopped", a: reporting(unenforced), member: "a", leaves: true, unchecked: []string{"b"}},
-		{name: "a pool", a: reporting(unenforced), b: reporting(other), member: "web", leaves: true, unchecked: []string{"web"}},
-		{name: "decided", a: reporting(unenforced), b: reporting(wouldFail), settings: map[string]string{"acl.enforce_agent_tokens": "false"}, member: "a", unchecked: []string{"b"}},
+		{name: "already enforced", a: reporting(other), b: reporting(other)},
+		{name: "no service is reported", a: reporting(unenforced), b: reporting(other), refusal: "any service"},
+		{name: "a token is missing", a: reporting(unenforced), b: reporting(wouldFail), refusal: "node b: " + wouldFail},
+		{name: "the leader is stopped", b: reporting(wouldFail), refusal: "node b: " + wouldFail},
+		{name: "stated", a: reporting(unenforced), b: reporting(wouldFail), settings: map[string]string{"acl.enforce_agent_tokens": "false"}},
 	} {
-		want, nodes := spec.Cluster{Settings: tc.settings}, observe.Nodes{"a": tc.a, "b": tc.b}
-		if p := CheckServiceTokens(want, nodes); (p != nil) != tc.refused {
+		p := CheckServiceTokens(spec.Cluster{Settings: tc.settings}, observe.Nodes{"a": tc.a, "b": tc.b})
+		if (p != nil) != (tc.refusal != "") || p != nil && !strings.Contains(p.Why, tc.refusal) {
 			t.Errorf("%s: the refusal is %v", tc.name, p)
-		}
-		if got := LeavesTokensUnenforced(want, nodes); got != tc.leaves {
-			t.Errorf("%s: LeavesTokensUnenforced is %t", tc.name, got)
-		}
-		if got := UncheckedForTokens(nodes, []api.Member{{Name: tc.member}}); !slices.Equal(got, tc.unchecked) {
-			t.Errorf("%s: the unchecked nodes are %v, want %v", tc.name, got, tc.unchecked)
 		}
 	}
 }

@@ -14,8 +14,8 @@ import (
 // A node whose agent does not respond is planned from its last known state, or else from the old configuration. An
 // interrupted apply may have changed the node since.
 
-// reconnects returns the operation that reaches such a node. It approves whatever restart the node turns out to need.
-func reconnects(name string) Operation {
+// Reconnects returns the operation that reaches such a node. It approves whatever restart the node turns out to need.
+func Reconnects(name string) Operation {
 	return Operation{Kind: KindStartAgent, Node: name, Effect: EffectRestart, Conditional: true,
 		Text: "reconnect to its agent or start it, and restart the engine if it is out of date or hung"}
 }

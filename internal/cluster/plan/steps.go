@@ -51,7 +51,10 @@ func For(id string, old, want spec.Cluster, b Baseline) Operations {
 		ops = append(ops, removes(old, want, name))
 	}
 	ops = append(ops, b.levelOperations(want, ops)...)
-	return ops.withDrains(old, want).With(settingChanges(old.Settings, want.Settings)...)
+	if b.installsThisRelease(ops) {
+		ops = ops.WithRestrictedBootstrap(want)
+	}
+	return ops.withDrains(old, want).With(settingChanges(spec.Observed(old.Settings, want.Settings), want.Settings)...)
 }
 
 // nodeOperations returns the operations for a node that stays in the cluster. changes lists the differences between its
@@ -67,7 +70,7 @@ func (b Baseline) nodeOperations(old, want spec.Cluster, name string, changes []
 		return !o.Conditional && (o.Effect == EffectCreate || o.Effect == EffectReplace)
 	})
 	if !n.Responds && !newMachine {
-		add(reconnects(name))
+		add(Reconnects(name))
 	}
 	upgrade := ""
 	if n.Version != "" || n.Responds {

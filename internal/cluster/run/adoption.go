@@ -18,8 +18,8 @@ import (
 
 // CheckAdoption compares a configuration with the specs of the agents at its location, because no Terraform state exists. It
 // runs before any machine is changed, and again once all agents respond. It returns the reasons why the configuration cannot
-// adopt the cluster.
-func CheckAdoption(ctx context.Context, p platform.Platform, want spec.Cluster) ([]problem.Error, error) {
+// adopt the cluster. mayRestart is set if the plan allows the restart of engines.
+func CheckAdoption(ctx context.Context, p platform.Platform, want spec.Cluster, mayRestart bool) ([]problem.Error, error) {
 	machines, err := p.Observe(ctx)
 	if err != nil {
 		return nil, err
@@ -60,7 +60,11 @@ func CheckAdoption(ctx context.Context, p platform.Platform, want spec.Cluster) 
 			is.Location.Machines[c.Name] = spec.Machine{Address: host}
 		}
 	}
-	return append(plan.Refusals(is, want, known), plan.CheckAdoptedUnchanged(is, want, known)...), nil
+	refused := append(plan.Refusals(is, want, known), plan.CheckAdoptedUnchanged(is, want, known)...)
+	if !mayRestart {
+		refused = append(refused, plan.CheckAdoptedFailover(is, want)...)
+	}
+	return refused, nil
 }
 
 // Resumes reports whether the cluster with that ID and ownership record is a failed creation whose machines were never set up,
@@ -79,7 +83,7 @@ func (e MismatchError) Unwrap() error { return e.why }
 
 // recheckAdoption repeats the check of the existing cluster, and returns its refusals as one MismatchError.
 func (w *Apply) recheckAdoption(ctx context.Context) error {
-	conflicts, err := CheckAdoption(ctx, w.Platform, w.Want)
+	conflicts, err := CheckAdoption(ctx, w.Platform, w.Want, len(w.Plan.Of(plan.KindCreate, plan.KindStartAgent)) > 0)
 	if err != nil {
 		return err
 	}

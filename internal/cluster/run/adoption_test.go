@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -61,6 +62,7 @@ func TestWaitsForIdleAgents(t *testing.T) {
 func TestAdopted(t *testing.T) {
 	for name, tc := range map[string]struct {
 		silent []string
+		plan   plan.Operations
 		change func(*spec.Cluster)
 		want   []string // fields of the expected refusals
 	}{
@@ -69,8 +71,10 @@ func TestAdopted(t *testing.T) {
 		"all are unreachable": {silent: []string{"a", "b", "c"}, change: func(d *spec.Cluster) { delete(d.Nodes, "c") }}, // checked again later
 		"allowed changes": {change: func(d *spec.Cluster) {
 			d.Location.Machines["a"] = spec.Machine{User: "root", Address: "a.example.com", ClusterAddress: "127.0.9.1"}
-			d.SideDiskGB, d.FailoverMode = 100, options.SideDisk
+			d.SideDiskGB = 100
 		}},
+		"another failover mode": {change: func(d *spec.Cluster) { d.FailoverMode = options.SideDisk }, want: []string{"wal_failover.mode"}},
+		"a resumed cluster":     {plan: plan.Operations{plan.Reconnects("a")}, change: func(d *spec.Cluster) { d.FailoverMode = options.SideDisk }},
 		"another node": {silent: []string{"d"}, change: func(d *spec.Cluster) {
 			d.Nodes["d"] = d.Nodes["a"]
 			d.Location.Machines["d"] = spec.Machine{User: "ops", Address: "127.0.9.4"}
@@ -97,7 +101,7 @@ func TestAdopted(t *testing.T) {
 			want := clustertest.OnMachines()
 			want.Location.Machines = maps.Clone(was.Location.Machines)
 			tc.change(&want)
-			all, err := CheckAdoption(t.Context(), p, want)
+			all, err := CheckAdoption(t.Context(), p, want, tc.plan != nil)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -108,7 +112,7 @@ func TestAdopted(t *testing.T) {
 			if diff := cmp.Diff(tc.want, got); diff != "" {
 				t.Errorf("%s\n%v", diff, all)
 			}
-			w := &Apply{Platform: p, Want: want, ID: "an id", Adopted: true, Step: func(string, ...any) {}}
+			w := &Apply{Platform: p, Want: want, ID: "an id", Adopted: true, Plan: tc.plan, Step: func(string, ...any) {}}
 			if err := w.recheckAdoption(t.Context()); (err != nil) != (len(tc.want) > 0) {
 				t.Errorf("got %v", err)
 			}

@@ -114,7 +114,6 @@ func (w *Apply) Converge(ctx context.Context) error {
 	if err := w.checkBinary(ctx); err != nil {
 		return err
 	}
-	w.enforceServiceTokens(ctx)
 	w.survey(ctx)
 	err = w.converge(ctx)
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, errLeaseLost) {

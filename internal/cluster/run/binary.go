@@ -42,9 +42,6 @@ func CheckBinary(ctx context.Context, p platform.Platform, id string, want spec.
 	if sum == "" || !differs && (responds || mayStart(ctx, p, id, sum)) { // the platform reports a missing binary
 		return nil
 	}
-	if p := plan.CheckServiceTokens(want, nodes); p != nil {
-		return p
-	}
 	support, err := build.Inspect(path)
 	switch {
 	case err != nil && running != nil:
@@ -52,6 +49,9 @@ func CheckBinary(ctx context.Context, p platform.Platform, id string, want spec.
 	case err != nil:
 		return &problem.Error{Field: "binary", What: "The binary cannot be checked", Why: "The formats that it supports cannot be determined: " + err.Error(), Err: err,
 			Next: build.InstallHint("") + " This step changed nothing."}
+	}
+	if p := plan.CheckServiceTokens(want, nodes); p != nil && support.Release != build.Previous {
+		return p
 	}
 	return plan.CheckBinary(support, want, plan.Formats{Nodes: nodes, Levels: levels(ctx, p, nodes)})
 }

@@ -69,7 +69,7 @@ func Preflight(ctx context.Context, p platform.Platform, want spec.Cluster, bina
 		if all.Unopened && Resumes(looking, p, want, id, was) {
 			all.Resumes = id
 		} else {
-			refused, _ = CheckAdoption(looking, p, want) // the apply repeats the check if it fails now
+			refused, _ = CheckAdoption(looking, p, want, was != nil && was.Unfinished) // the apply repeats the check if it fails now
 		}
 		cancel()
 		if p := CheckBinary(ctx, p, id, want, binary); p != nil {

@@ -12,7 +12,6 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
@@ -28,7 +27,7 @@ func (w *Apply) applySettings(ctx context.Context) error {
 		return fmt.Errorf("read the settings: %w", err)
 	}
 	want := w.Want.Settings
-	if len(closed) == 0 && atFloor(nodes) { // opening a new cluster restricts its bootstrap
+	if w.Plan.RestrictsBootstrap() {
 		want = withRestrictedBootstrap(have, want)
 	}
 	have = spec.Observed(have, want)
@@ -51,12 +50,6 @@ func (w *Apply) applySettings(ctx context.Context) error {
 		return fmt.Errorf("set the settings: %w", err)
 	}
 	return nil
-}
-
-// atFloor reports whether the cluster accepts all settings. One that is pinned to the previous release may have a lower level.
-func atFloor(nodes observe.Nodes) bool {
-	stores := nodes[nodes.Leader()].Status.Stores
-	return len(stores) > 0 && stores[0].Level >= formatlevel.Floor
 }
 
 // withRestrictedBootstrap returns want with acl.restrict_bootstrap enabled, unless the cluster or the configuration has a value.

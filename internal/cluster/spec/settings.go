@@ -33,21 +33,25 @@ func keptIfOmitted(name string) bool {
 	return strings.HasPrefix(name, settings.ACLPrefix) || name == settings.History
 }
 
-// CheckSettingsKept returns an error if want omits a setting of old that would then keep its value, although the user may expect
-// its default.
+// CheckSettingsKept returns an error if want omits an ACL setting that old has.
 func CheckSettingsKept(old, want map[string]string) *problem.Error {
 	for _, name := range slices.Sorted(maps.Keys(old)) {
-		switch _, wanted := want[name]; {
-		case wanted:
-		case strings.HasPrefix(name, settings.ACLPrefix):
+		if _, wanted := want[name]; !wanted && strings.HasPrefix(name, settings.ACLPrefix) {
 			return &problem.Error{Field: "settings", What: "An ACL setting cannot be removed", Why: fmt.Sprintf("settings[%q] was %q: without it, the intended access control is ambiguous", name, old[name]),
 				Next: "Restore it, or set the value explicitly, such as \"false\" for acl.enabled."}
-		case name == settings.History && old[name] == "false":
-			return &problem.Error{Field: "settings", What: "Removing the setting does not enable the history", Why: fmt.Sprintf(`settings[%q] was "false", and keeps its value if it is omitted`, name),
-				Next: `Restore it, or set it to "true" to enable the history.`}
 		}
 	}
 	return nil
+}
+
+// HistoryStaysOff returns a warning if want omits the setting that disables the history in old, because the user may expect its
+// default. It is no error, because a state can also have that setting from the servers.
+func HistoryStaysOff(old, want map[string]string) *problem.Error {
+	if _, wanted := want[settings.History]; wanted || old[settings.History] != "false" {
+		return nil
+	}
+	return &problem.Error{Field: "settings", What: "The history stays disabled", Why: fmt.Sprintf(`settings[%q] is "false", and keeps its value if it is omitted`, settings.History),
+		Next: `To enable the history, set it to "true".`}
 }
 
 // CheckSetting validates one setting.

@@ -72,9 +72,10 @@ func TestOmissionDoesNotEnableTheHistory(t *testing.T) {
 	if got := Observed(off, map[string]string{settings.History: "true"}); got[settings.History] != "false" {
 		t.Errorf("a plan that enables the history compares it with %v", got)
 	}
-	for was, refused := range map[string]bool{"false": true, "true": false} {
-		if p := CheckSettingsKept(map[string]string{settings.History: was}, nil); (p != nil) != refused {
-			t.Errorf("removing %s gives %v", was, p)
+	for was, warns := range map[string]bool{"false": true, "true": false} {
+		old := map[string]string{settings.History: was}
+		if refusal, warning := CheckSettingsKept(old, nil), HistoryStaysOff(old, nil); refusal != nil || (warning != nil) != warns {
+			t.Errorf("removing %s gives the refusal %v and the warning %v", was, refusal, warning)
 		}
 	}
 }

@@ -64,7 +64,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		}
 		var refused []problem.Error
 		if !run.Resumes(limited, w.Platform, w.Want, w.ID, was) {
-			refused, err = run.CheckAdoption(limited, w.Platform, w.Want)
+			refused, err = run.CheckAdoption(limited, w.Platform, w.Want, was != nil && was.Unfinished)
 		}
 		if err != nil {
 			refused = append(refused, problem.From("The cluster cannot be created here", err, "This step changed nothing."))

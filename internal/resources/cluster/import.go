@@ -76,13 +76,18 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	set("pending", []string{})
 	set("endpoints", map[string]string{})
 	set("ready_nodes", []string{})
-	maps.DeleteFunc(d.Settings, func(name, value string) bool { return value == "true" && slices.Contains(setUndeclared, name) })
+	maps.DeleteFunc(d.Settings, func(name, value string) bool { return slices.Contains(setUndeclared[name], value) })
 	if len(d.Settings) > 0 {
 		set("settings", d.Settings)
 	}
 	setIdentity(ctx, resp.Identity, where, &resp.Diagnostics)
 }
 
-// setUndeclared are the settings that an apply or an upgrade sets to "true", also if the configuration omits them. In an imported
+// setUndeclared has the values that an apply or an upgrade stores, also if the configuration omits their settings. In an imported
 // state, they would look as if they had been removed from the configuration.
-var setUndeclared = []string{settings.RestrictBootstrap, settings.EnforceAgentTokens, settings.ExactRules, settings.History}
+var setUndeclared = map[string][]string{
+	settings.RestrictBootstrap:  {"true"},
+	settings.ExactRules:         {"true"},
+	settings.EnforceAgentTokens: {"false", "true"},
+	settings.History:            {"false"},
+}
