@@ -47,8 +47,8 @@ func TestLateServerCostsNoLevel(t *testing.T) {
 		c := New(t, Options{Unused: true, Absent: "c"})
 		c.apply(c.Follower("default"), kv.NewSession(&kv.Session{ID: "11111111-2222-3333-4444-555555555555"}))
 		c.awaitLevel("a", formatlevel.Floor)
-		c.awaitKVHistory() // a default of new clusters
 		c.Start("c")
+		c.awaitKVHistory() // a default of new clusters
 		c.awaitLevel("c", formatlevel.Floor)
 		c.awaitEqualHashes()
 	})

@@ -41,9 +41,9 @@ func TestLogin(t *testing.T) {
 		}
 		issuer := testca.NewIssuer(t)
 		method := encode(api.ACLAuthMethod{Name: "ci", Type: "jwt", MaxTokenTTL: "1h", Config: issuer.Config(map[string]any{"ClaimMappings": map[string]string{"app": "app"}})})
-		c.expectResponse(client, "PUT /v1/acl/auth-method"+root, method, http.StatusOK, `"MaxTokenTTL":"1h"`)
-		c.expectResponse(client, "PUT /v1/acl/auth-method"+root, strings.Replace(method, `"1h"`, `"2h"`, 1), http.StatusOK, `"MaxTokenTTL":"2h"`)
-		c.expectResponse(client, "PUT /v1/acl/auth-method"+root, method, http.StatusOK, `"MaxTokenTTL":"1h"`)
+		c.expectResponse(client, "PUT /v1/acl/auth-method"+root, method, http.StatusOK, `"MaxTokenTTL":"1h0m0s"`)
+		c.expectResponse(client, "PUT /v1/acl/auth-method"+root, strings.Replace(method, `"1h"`, `"2h"`, 1), http.StatusOK, `"MaxTokenTTL":"2h0m0s"`)
+		c.expectResponse(client, "PUT /v1/acl/auth-method"+root, method, http.StatusOK, `"MaxTokenTTL":"1h0m0s"`)
 		c.expectResponse(client, "PUT /v1/acl/auth-method"+root+"&create-only", method, http.StatusInternalServerError, "already exists")
 		goClient := c.apiClientWithToken("root", "a")
 		if _, err := goClient.CreateACLAuthMethod(t.Context(), api.ACLAuthMethod{Name: "ci", Type: "jwt", Config: issuer.Config(nil)}); !errors.Is(err, api.ErrNameInUse) {

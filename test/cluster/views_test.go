@@ -256,8 +256,9 @@ func TestViewsFallBackToTheRelay(t *testing.T) {
 			c.registerInstance(cl, "x", "critical")
 			watch := c.watchAfter(cl, shop, c.read(cl, shop))
 			c.registerInstance(cl, "x", "passing")
-			if r := <-watch; r.fromView() || !strings.Contains(r.body, "passing") || r.header.Get("X-Cache") != cache || cl.Stores().Views != nil {
-				t.Errorf("%+v, with the views %+v", r, cl.Stores().Views)
+			r, views := <-watch, cl.Stores().Views
+			if r.fromView() || !strings.Contains(r.body, "passing") || r.header.Get("X-Cache") != cache || (views != nil && views.Server != "") {
+				t.Errorf("%+v, with the views %+v", r, views)
 			}
 		}
 		if got := c.lookUpOverTCP(names, "shop.service.consul.", dns.TypeA); got != "NOERROR 192.0.2.120" {

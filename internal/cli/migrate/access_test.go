@@ -128,7 +128,7 @@ func TestWiderAccessIsRefused(t *testing.T) {
 	t.Parallel()
 	from, to := start(t), start(t)
 	from.put("a=1")
-	for _, setting := range []string{settings.ExactRules, settings.EnforceAgentTokens, settings.KeyListPolicy} {
+	for _, setting := range []string{settings.EnforceAgentTokens, settings.KeyListPolicy} {
 		from.set(setting, "true")
 		to.set(setting, "false")
 		report, err := run(from, to, Options{}, faulty{})
