@@ -11,7 +11,7 @@ import (
 	"testing"
 )
 
-// The provider of 2a9bb818 wrote these records. They must stay as they are, so that it can still read them.
+// The provider of 0.4.0 wrote these records. Writing them again changes only their version.
 func TestReleasedRecordsKeepTheirContent(t *testing.T) {
 	for _, role := range []string{"server", "client"} {
 		stored, err := os.ReadFile("testdata/2a9bb818-" + role + ".json")
