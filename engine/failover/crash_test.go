@@ -29,6 +29,7 @@ import (
 // recovery finds an older fence, which is harmless (rule 2). The test also fails if recovery truncates without writing
 // a fence first, because the second recovery then appends to a log that is too short.
 func TestCrashEverywhere(t *testing.T) {
+	tier.Costly(t)
 	for _, tc := range []struct {
 		name   string
 		forget vfstest.Match

@@ -546,6 +546,7 @@ func TestModelFindsMissingBacklogRules(t *testing.T) {
 }
 
 func TestModelFindsMissingRules(t *testing.T) {
+	tier.Costly(t)
 	for name, r := range map[string]rules{
 		"acknowledge from the primary over unfenced records": {ackPrimaryAnytime: true},
 		"open an epoch at the newest operation":              {openAtLast: true},

@@ -41,6 +41,7 @@ var (
 // It fails without either of the two repairs that walstore makes when it opens; see TestHalfMadeSegment and
 // TestLostWriteBack.
 func TestSagas(t *testing.T) {
+	tier.Costly(t)
 	few := uint64(60)
 	if !tier.Has(tier.Long) {
 		few = 20

@@ -21,6 +21,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 var historyEpoch = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
@@ -260,6 +261,7 @@ func checkRandomRestore(t *testing.T, r *rand.Rand, m *recording, states []pastS
 
 // Each kind of noise writes many times the limit. The test fails with a single tree, and if victim ignores the weights.
 func TestNoiseKeepsADeletedPrefix(t *testing.T) {
+	tier.Costly(t)
 	skipUnderRace(t)
 	t.Parallel()
 	const limit, keys = 1 << 20, 500
@@ -434,6 +436,7 @@ func TestHistoryGivesWayToKeys(t *testing.T) {
 
 // The estimate must not be below the memory that the history keeps alive, whatever fills it, and however often.
 func TestHistoryMemoryIsBounded(t *testing.T) {
+	tier.Costly(t)
 	skipUnderRace(t)
 	const limit = 4 << 20
 	heap := func() int64 {

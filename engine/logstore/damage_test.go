@@ -344,6 +344,7 @@ func eachReleased(t *testing.T, test func(t *testing.T, original map[string][]by
 
 // TestDamageSweepOfReleasedStores checks that released data has the same protection after its first start.
 func TestDamageSweepOfReleasedStores(t *testing.T) {
+	tier.Costly(t)
 	eachReleased(t, func(t *testing.T, _ map[string][]byte, im image) { im.sweep(t, 6) })
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider/protocol"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/cluster"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/testca"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // declaration is the type and the arguments of a resource. SPACE in a string stands for the name of the test case.
@@ -43,6 +44,7 @@ func declaredPrefix(name string, values map[string]string) declaration {
 //
 // The order "create first" fails if Adoptions.Has returns false, and "two processes" if keys are adopted without marks.
 func TestHandOver(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	type all = []declaration
 	a, b := declaredKey("p/a", "1"), declaredKey("p/b", "2")

@@ -19,6 +19,7 @@ import (
 // depend on that part must stay, and the plan with the final value must agree with all that the first plan knew.
 // The parts come from the schema. Without hideUncertain, the last rule fails.
 func TestUnknownValues(t *testing.T) {
+	tier.Costly(t)
 	const (
 		a    = `"a": {"address": "10.0.0.1", "instance_id": "i-a"}`
 		bc   = `"b": {"address": "10.0.0.2", "instance_id": "i-b"}, "c": {"address": "10.0.0.3", "instance_id": "i-c"}`

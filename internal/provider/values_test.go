@@ -37,6 +37,7 @@ import (
 // The attributes come from the schema, so new ones are covered automatically. The sample method supplies values for the
 // required attributes.
 func TestValues(t *testing.T) {
+	tier.Costly(t)
 	v := newValues(t)
 	noKeys := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { w.WriteHeader(http.StatusNotFound) }))
 	defer noKeys.Close()

@@ -141,6 +141,7 @@ func namesOfPages(t *testing.T, c *Cluster, at *node.Node, path string) (names [
 // Every path that lists keys returns what the model does. The test fails if a view repeats a folder, and if the
 // leader applies the separator before a streamed list is filtered.
 func TestListPathsAgree(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	seeds := uint64(8)
 	if !tier.Has(tier.Long) {

@@ -61,6 +61,7 @@ func TestPartialPartition(t *testing.T) {
 
 // The follower keeps receiving the log, so tokens, sessions and blocking queries work there, also for a client node.
 func TestPartialPartitionWithACLs(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		const root, id, secret = "token=root", "6f1b0c52-0000-4000-8000-000000000001", "6f1b0c52-0000-4000-8000-000000000002"

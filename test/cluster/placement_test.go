@@ -256,6 +256,7 @@ func TestPlacementOfNewCluster(t *testing.T) {
 }
 
 func TestPlacementAvoidsUnfitServers(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		r := newRegional(t, options.LeaderPlacement{Mode: options.PlacementOff})

@@ -184,6 +184,7 @@ func refusesNew(pairs string) func(*site) func() {
 
 // The cluster is idle while the fault starts, so only probes can reveal it.
 func TestReadyImpliesWrite(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	for _, tc := range []struct {
 		name    string

@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // The round trips from server a of a wan.
@@ -39,6 +40,7 @@ func (w *wan) writeEvery(name string, interval time.Duration, count int) []time.
 
 // All times are virtual, so they count round trips and syncs exactly.
 func TestReplicationAcrossRegions(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		w := newWAN(t, 3)

@@ -295,6 +295,7 @@ func (broken) Read([]byte) (int, error) { return 0, errBroken }
 // For each key, a restore is linearizable like any other write, even while the leader is isolated. It undoes no write
 // that was acknowledged after it, and a retried write is not applied both before and after it.
 func TestRestoreIsLinearizable(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})

@@ -77,6 +77,7 @@ func TestOneRestoredDataDisk(t *testing.T) {
 
 // Restored servers name the one command that starts them. It fails if CorruptError calls every cause corrupt.
 func TestAllDataDisksRestored(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Side: true})

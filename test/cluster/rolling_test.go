@@ -20,6 +20,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 var rolls = flag.Int("rolls", 1, "how often TestRollingRestarts restarts every server")
@@ -27,6 +28,7 @@ var rolls = flag.Int("rolls", 1, "how often TestRollingRestarts restarts every s
 // TestRollingRestarts restarts the servers one at a time while clients write and read. No request may fail, and the
 // history must be linearizable.
 func TestRollingRestarts(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel() // in real time: it uses the default transport of the Go client
 	addresses := map[string]string{}
 	for i, port := range freeport.GetN(t, 3) {

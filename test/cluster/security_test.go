@@ -201,6 +201,7 @@ func permissionTable(t *testing.T) (rows [][]string) {
 
 // TestSecurityModel tries every cell of the table in docs/design/security.md.
 func TestSecurityModel(t *testing.T) {
+	tier.Costly(t)
 	withEachCA(t, func(t *testing.T, issue issuer) {
 		const value = "only-for-team-a"
 		check := func(err error) {

@@ -91,6 +91,7 @@ func startWithTokens(t *testing.T, tokens node.ACLConfig, d node.Definitions) (*
 
 // The test fails without AuthorizeNode, for the client node and for the server.
 func TestTokensOfDefinitions(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		const web = `{"name": "web", "check": {"ttl": "1h", "status": "passing"}}`

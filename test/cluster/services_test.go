@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 type endpoint = interface{ HTTPAddr() string }
@@ -22,6 +23,7 @@ type endpoint = interface{ HTTPAddr() string }
 // A registration that a follower or a client node has acknowledged is already in the catalog, even immediately after the
 // node's start.
 func TestRegisterThenUse(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{Configure: gossiping})

@@ -224,6 +224,7 @@ func TestLeadersDiskIsNotWaitedFor(t *testing.T) {
 // be as up to date as the other follower, even though writes never stop, so that it wins the first election. The test
 // usually fails if the successor starts its election while entries are still being replicated to the others.
 func TestStalledLeaderStepsDownUnderLoad(t *testing.T) {
+	tier.Costly(t)
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {
 		c := New(t, Options{})

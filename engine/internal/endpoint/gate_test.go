@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/routes"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 // untilGate sends a read to a gate without turns. It reports whether the read has queued there, and its allocations until then.
@@ -42,6 +43,7 @@ func (g *guarded) untilGate(target string) (queued bool, allocations uint64) {
 
 // Every route, also a new one, either does no more work for large tables than for small ones, or does it in turns.
 func TestReadsThatGrowPassTheGate(t *testing.T) {
+	tier.Costly(t)
 	const (
 		rows            = 1100   // more than a route may visit without a turn
 		freeAllocations = 10_000 // about one slice

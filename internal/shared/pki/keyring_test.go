@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs/vfstest"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
 )
 
 func owner(node string) Owner { return Owner{ClusterName: "orders", Cluster: ours, Node: node} }
@@ -134,6 +135,7 @@ func TestRetiredCADoesNotReplaceTheCopy(t *testing.T) {
 
 // After a crash at any disk operation, the next process completes the change.
 func TestKeyringKilled(t *testing.T) {
+	tier.Costly(t)
 	source := newKeyring(t)
 	check(t, source.MakeCA(owner("s"), "2", now))
 	for _, tc := range []struct {
