@@ -180,7 +180,7 @@ var kinds = []kindInfo{
 	{TokenEnding, 0, "An ACL token is expiring", "knows of no expiring token now"},
 	{PrefixQuota, 0, "A key prefix is near or above its quota", "has enough space within the quotas of its prefixes again"},
 	{Limited, 0, "Clients exceed a rate, a cap or a size limit", "has clients that stay within their limits again"},
-	{LenientDefault, 0, "The cluster keeps a less secure or less compatible default of an earlier release", "has an explicit setting instead of the earlier default now"},
+	{LenientDefault, 0, "The cluster keeps a less secure or less compatible default of an earlier release", "has the safer setting now"},
 	{Moving, 0, "A move from Consul is in progress", "has left this phase of the move from Consul"},
 	{ChangedCluster, 0, "A node has moved here from another cluster", "has been in this cluster for a day now"},
 	{ReadableSecrets, 0, "The cluster stores the secrets of tokens", "stores only hashes of the tokens' secrets now"},

@@ -109,6 +109,17 @@ type Verdict struct {
 
 // Decide returns the cluster that a node belongs to, given the responses to its search.
 func Decide(n *Node, responses []Response) Verdict {
+	verdict := n.weigh(responses)
+	// Servers that are too old are weighed like others, or a neighbour could take the place of the node's own cluster.
+	ofVerdict := slices.DeleteFunc(slices.Clone(responses), func(r Response) bool { return r.ClusterID != verdict.ClusterID })
+	if verdict.ClusterID != "" && len(ofVerdict) > 0 && !slices.ContainsFunc(ofVerdict, func(r Response) bool { return !r.TooOld }) {
+		return Verdict{Why: n.Refuses(&ofVerdict[0])}
+	}
+	return verdict
+}
+
+// weigh is Decide without regard to releases.
+func (n *Node) weigh(responses []Response) Verdict {
 	clusters, refusals := n.clustersIn(responses)
 	switch {
 	case len(clusters) == 0:
@@ -125,7 +136,7 @@ func Decide(n *Node, responses []Response) Verdict {
 func (n *Node) clustersIn(responses []Response) (clusters []cluster, refusals []string) {
 	for i := range responses {
 		r := &responses[i]
-		if why := n.Refuses(r); why != "" {
+		if why := n.foreign(r); why != "" {
 			refusals = append(refusals, why)
 		} else if r.ClusterID != "" {
 			clusters = addResponse(clusters, r)
@@ -137,6 +148,15 @@ func (n *Node) clustersIn(responses []Response) (clusters []cluster, refusals []
 
 // Refuses returns why the node never accepts the server of a response, not even from an operator, or the empty string.
 func (n *Node) Refuses(r *Response) string {
+	why := n.foreign(r)
+	if why == "" && r.TooOld {
+		return fmt.Sprintf("%s runs a release before %v: upgrade all servers to %[2]v first, or start the former binary on this node", r.Address, build.Previous)
+	}
+	return why
+}
+
+// foreign returns why the server of a response cannot belong to the node's cluster, or the empty string.
+func (n *Node) foreign(r *Response) string {
 	differ := func(want, got string) bool { return want != "" && got != "" && want != got }
 	switch {
 	case r.Origin.YieldsTo != "":
@@ -147,8 +167,6 @@ func (n *Node) Refuses(r *Response) string {
 		return fmt.Sprintf("%s belongs to the cluster %.64q, but this node belongs to %q", r.Address, r.Cluster, n.Cluster)
 	case differ(n.ClusterID, r.ClusterID):
 		return fmt.Sprintf("%s belongs to the cluster with the ID %.64q, but cluster.id of this node is %s", r.Address, r.ClusterID, n.ClusterID)
-	case r.TooOld:
-		return fmt.Sprintf("%s runs a release before %v: upgrade all servers to %[2]v first, or start the former binary on this node", r.Address, build.Previous)
 	}
 	return ""
 }

@@ -179,6 +179,7 @@ func TestFirstCluster(t *testing.T) {
 		"an operator settles a doubt":         {three, and(at("a@1", own), at("x@3", chosen)), Chosen, "other"},
 		"a join does not overrule most":       {three, and(at("a@1 b@2", own), at("x@9", chosen)), MostAddresses, "own"},
 		"many invitations overrule no list":   {three, and(at("a@1", listing), at("x@7 y@8 z@9", chosen)), OnlyCluster, "own"},
+		"its own servers are too old":         {three, and(at("a@1 b@2", Response{ClusterID: "own", TooOld: true}), at("x@3", other)), None, ""},
 		"a choice without a list":             {Node{}, at("x@9", chosen), Chosen, "other"},
 		"a seed, and an empty server":         {joiner, and(at("a@1", own), at("b@2", empty)), OnlyCluster, "own"},
 		"a neighbour, and a founder":          {founder, and(at("x@1", other), at("b@2", empty)), None, "other"},
