@@ -184,8 +184,10 @@ func TestCreatedDuringLookup(t *testing.T) {
 			path := filepath.Join(f.dir, made)
 			done <- errors.Join(err, f.save(golden()), os.MkdirAll(filepath.Dir(path), 0o700), os.WriteFile(path, nil, 0o600), pipe.Close())
 		}()
+		want := golden()
+		want.Version = recordVersion
 		rec, err := f.loadRecord()
-		if err := errors.Join(err, <-done, os.RemoveAll(f.dir)); err != nil || !rec.equal(golden()) {
+		if err := errors.Join(err, <-done, os.RemoveAll(f.dir)); err != nil || !rec.equal(want) {
 			t.Errorf("with %s: %+v, %v", made, rec, err)
 		}
 	}
