@@ -73,8 +73,8 @@ func joinSocket() {
 	_, _ = io.Copy(os.Stdout, conn)
 }
 
-// scriptTimeout is how long a script waits for a condition.
-const scriptTimeout = 20 * time.Second
+// scriptTimeout is how long a script waits for a condition. Some conditions take 15 seconds on an idle machine.
+const scriptTimeout = time.Minute
 
 func TestScripts(t *testing.T) {
 	testscript.Run(t, testscript.Params{
