@@ -1,6 +1,5 @@
 version: "2"
 run:
-  timeout: 30m
   build-tags: [root, programs, long]
 linters:
   default: none

@@ -1,6 +1,6 @@
 # Formatting, the linter and generated documentation.
 
-LINT = nice $(BIN)/golangci-lint run --config $(CURDIR)/.golangci.yml --allow-parallel-runners
+LINT = $(BIN)/golangci-lint run --config $(CURDIR)/.golangci.yml --allow-parallel-runners
 
 # The linter sees one module at a time. A new module is linted unless it is excluded here: tools and tools/promtool have
 # no code, and viewtest has its own command below.

@@ -126,7 +126,7 @@ func readName(dir string) (savedName, error) {
 		return savedName{}, fmt.Errorf("reading the name of this node: %w: set node_name, or delete the file to use the host name", err)
 	}
 	if nodename.Check(saved.Node) != nil {
-		return savedName{}, nil
+		return savedName{}, nil //nolint:nilerr // an invalid name counts as none
 	}
 	return saved, nil
 }

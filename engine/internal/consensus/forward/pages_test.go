@@ -82,15 +82,6 @@ func (f *testFollower) list(ctx context.Context, q kv.Query, page func(kv.Answer
 	return r.Pages(ctx, page)
 }
 
-func (f *testFollower) read(ctx context.Context, q kv.Query, consistency contract.Consistency) (kv.Answer, error) {
-	c := f.calls.Read(&q, consistency, time.Minute)
-	if consistency == contract.Consistent {
-		c.Confirm(1, "follower")
-	}
-	r, err := f.send(ctx, c)
-	return r.Answer, err
-}
-
 func write(t *testing.T, p *testLeader, key string, value []byte) {
 	t.Helper()
 	if _, err := p.machine.Apply(kv.AppendBatch(nil, kv.Command{Op: kv.OpPut, Key: key, Value: value})); err != nil {

@@ -289,7 +289,7 @@ func (e *Endpoints) Token(w http.ResponseWriter, r *http.Request, p *request.Par
 	case isNew:
 		t.Local = req.Local != nil && *req.Local
 	default:
-		err = req.checkUpdate(c, &was, hash)
+		err = req.checkUpdate(&was, hash)
 	}
 	if err == nil {
 		err = completeToken(r.Context(), c, &t, &was, isNew, req.ExpirationTTL)
@@ -456,7 +456,7 @@ func (req *tokenRequest) changesExpiration(was *api.ACLToken) bool {
 
 // checkUpdate rejects changes to the fields that are fixed when a token is created. hash is the hash of the token's
 // secret.
-func (req *tokenRequest) checkUpdate(c kv.Catalog, was *api.ACLToken, hash string) error {
+func (req *tokenRequest) checkUpdate(was *api.ACLToken, hash string) error {
 	switch {
 	case req.AccessorID != "" && !strings.EqualFold(req.AccessorID, was.AccessorID):
 		return request.BadRequest("Invalid AccessorID: it does not match the ID in the path")

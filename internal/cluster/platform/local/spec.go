@@ -30,8 +30,8 @@ func (l *Local) readSpec(node string) (storedSpec, error) {
 	if err != nil && !errors.Is(err, os.ErrNotExist) {
 		return storedSpec{}, l.failed("read the spec of node "+node, err)
 	}
-	if malformed := json.Unmarshal(b, &file) != nil; malformed {
-		return storedSpec{}, nil
+	if json.Unmarshal(b, &file) != nil {
+		return storedSpec{}, nil //nolint:nilerr // a missing or damaged spec has no value
 	}
 	return file.Spec, nil
 }

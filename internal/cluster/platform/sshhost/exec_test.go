@@ -92,7 +92,7 @@ func TestExitStatus(t *testing.T) {
 	// form, nor the remainder of a truncated one.
 	result, err := h.Run(t.Context(), Command{Script: `i=0; while [ $i -lt 2000 ]; do echo "$A hunter2hunter2" >&2; i=$((i+1)); done; printf %s "$A" | base64 >&2; echo the end >&2; exit 1`,
 		SecretEnv: map[string]string{"A": "s3cret-of-the-command"}, OutputLimit: 1000})
-	if exit, ok = errors.AsType[*ExitError](err); !ok {
+	if _, ok = errors.AsType[*ExitError](err); !ok {
 		t.Fatal(err)
 	}
 	if len(result.Stderr) != 1000 || !result.Cut {
