@@ -111,8 +111,8 @@ type Verdict struct {
 func Decide(n *Node, responses []Response) Verdict {
 	verdict := n.weigh(responses)
 	// Servers that are too old are weighed like others, or a neighbour could take the place of the node's own cluster.
-	ofVerdict := slices.DeleteFunc(slices.Clone(responses), func(r Response) bool { return r.ClusterID != verdict.ClusterID })
-	if verdict.ClusterID != "" && len(ofVerdict) > 0 && !slices.ContainsFunc(ofVerdict, func(r Response) bool { return !r.TooOld }) {
+	ofVerdict := slices.DeleteFunc(slices.Clone(responses), func(r Response) bool { return r.ClusterID != verdict.ClusterID || n.foreign(&r) != "" })
+	if verdict.Evidence != None && len(ofVerdict) > 0 && !slices.ContainsFunc(ofVerdict, func(r Response) bool { return !r.TooOld }) {
 		return Verdict{Why: n.Refuses(&ofVerdict[0])}
 	}
 	return verdict

@@ -95,7 +95,7 @@ func survey(ctx context.Context, addresses []string, self *belonging.Node, ask q
 		case <-impatient:
 		}
 	}
-	others := func(r belonging.Response) bool { return r.ClusterID != verdict.ClusterID || r.TooOld }
+	others := func(r belonging.Response) bool { return r.ClusterID != verdict.ClusterID || self.Refuses(&r) != "" }
 	return finding{verdict, slices.DeleteFunc(responses, others)}, errors.Join(errs...)
 }
 
