@@ -77,7 +77,8 @@ func askLevels(ctx context.Context, endpoint *peernet.Endpoint, to peernet.Peer,
 			return helloResponse{}
 		}
 		_ = conn.Close() // nothing was sent
-		if err = endpoint.Exchange(ctx, to, h, &response); errors.Is(err, peernet.ErrRejected) {
+		err = endpoint.Exchange(ctx, to, h, &response)
+		if errors.Is(err, peernet.ErrRejected) {
 			return helloResponse{hello: hello{Level: formatlevel.V1}}
 		}
 	}

@@ -200,7 +200,8 @@ func queryForResponse(c acl.ReadableCatalog, q *api.PreparedQuery) *api.Prepared
 	if q.Token == "" {
 		return q
 	}
-	if q.Token = acl.HiddenSecret; c.ID.May(aclrules.ACL, "", aclrules.Write) {
+	q.Token = acl.HiddenSecret
+	if c.ID.May(aclrules.ACL, "", aclrules.Write) {
 		stored, _ := c.All.Object(kv.Queries, q.ID)
 		q.Token = cmp.Or(acl.ReadableSecret(c.All, &stored), acl.HiddenSecret)
 	}

@@ -97,7 +97,8 @@ func (m *Mux) dialAs(ctx context.Context, clusterID string, connect connectFunc,
 func (m *Mux) introduce(conn net.Conn, clusterID string, to Peer, r Route, id lineage.ID) (net.Conn, error) {
 	p := preamble{kind: r.Kind, clusterID: clusterID, partition: r.Partition, from: m.node, to: to.ID, lineage: id, demandsProof: m.doubts(conn)}
 	node, began := NodeOf(to.ID), m.processes.now()
-	if p.process = m.ownProcess(r); p.process != nil || r.Kind.forClientNodes() {
+	p.process = m.ownProcess(r)
+	if p.process != nil || r.Kind.forClientNodes() {
 		p.release = build.Current
 	}
 	b, err := p.encode()

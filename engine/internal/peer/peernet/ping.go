@@ -134,7 +134,8 @@ func (p *path) ping() {
 	for pause := time.Duration(0); retry.Sleep(p.ctx, pause); {
 		conn, err := p.mux.dial(p.ctx, p.link.Load().connect, p.to, Route{Kind: KindPing})
 		p.rejected.Store(errors.Is(err, ErrRejected))
-		if pause = pingInterval; p.rejected.Load() {
+		pause = pingInterval
+		if p.rejected.Load() {
 			pause = rejectedFor
 		}
 		if err == nil {
