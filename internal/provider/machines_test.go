@@ -207,12 +207,14 @@ func TestAccDrifted(t *testing.T) {
 			ConfigPlanChecks: before(
 				expectEffectiveChange("b", "pending", []any{grow.String()}, []any{}),
 				expectEffectiveChange("c", "pending", []any{unit.String()}, []any{}),
-				plancheck.ExpectUnknownValue(address, tfjsonpath.New("effective").AtMapKey("b").AtMapKey("stores").AtSliceIndex(0).AtMapKey("size_bytes")),
-				expectEffectiveChange("c", "stores", []any{map[string]any{"path": "/srv/holdfast/data1/store", "device": "/dev/nvme1n1", "size_bytes": 10 << 30}},
-					[]any{map[string]any{"path": "/srv/holdfast/data1/store", "device": "/dev/nvme1n1", "size_bytes": 10 << 30}}),
 			),
-			ConfigStateChecks: []statecheck.StateCheck{
-				statecheck.ExpectKnownValue(address, tfjsonpath.New("effective").AtMapKey("b").AtMapKey("stores").AtSliceIndex(0).AtMapKey("size_bytes"), knownvalue.Int64Exact(12<<30)),
+			Check: func(*terraform.State) (err error) {
+				f.with("b", func(m *machine) {
+					if m.size != 12<<30 {
+						err = fmt.Errorf("the file system has %d bytes", m.size)
+					}
+				})
+				return err
 			},
 		}, {
 			// An unresponsive node keeps its last observed values, and the plan expects it to respond again.

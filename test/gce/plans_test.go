@@ -26,7 +26,7 @@ const maxPlanLines = 30
 // A commonEdit changes one variable of the example, or one attribute of its cluster.
 type commonEdit struct {
 	name, variable, attribute string
-	// miss is set if the plan exceeds maxPlanLines, and grows with the nodes.
+	// miss is set if the plan exceeds maxPlanLines or grows with the nodes.
 	miss miss
 }
 
@@ -43,12 +43,11 @@ var commonEdits = []commonEdit{
 	{name: "sensitive", attribute: `node_meta = { token = sensitive("s3cret") }`},
 	{name: "unknown", attribute: `settings = { "storage.max_sync_duration" = "${length(uuid())}s" }`},
 	{name: "label", variable: `labels = { team = "sales" }`},
-	{name: "machine-type", variable: `machine_type = "n2-standard-8"`,
-		miss: miss{82, 13, "effective has each device name, which a boot may change"}},
+	{name: "machine-type", variable: `machine_type = "n2-standard-8"`},
 	{name: "image", variable: `image = "debian-cloud/debian-13"`,
-		miss: miss{107, 16, "effective has each device and size, and policies match a line for each deleted machine"}},
+		miss: miss{30, 1, "policies match a line for each deleted machine"}},
 	{name: "disk-size", variable: `data = { type = "ssd", size_gb = 120 }`,
-		miss: miss{81, 10, "effective has each size, and policies match a line for each grown disk"}},
+		miss: miss{34, 1, "policies match a line for each grown disk"}},
 	{name: "add-client",
 		attribute: `nodes = merge({ for node, zone in var.zones : node => { zone = zone } }, { web = { zone = "us-east4-a", server = false } })`},
 }
@@ -77,7 +76,7 @@ func TestPlans(t *testing.T) {
 		growth := lines - withThree[e.name]
 		ok := lines <= maxPlanLines && growth <= 0
 		if e.miss != (miss{}) {
-			t.Logf("%s misses the goal of %d lines with %d: %s", e.name, maxPlanLines, lines, e.miss.why)
+			t.Logf("%s has %d lines, and grows with the nodes: %s", e.name, lines, e.miss.why)
 			ok = lines == e.miss.lines && growth == 2*e.miss.perNode
 		}
 		if !ok {
@@ -96,7 +95,7 @@ func TestPlans(t *testing.T) {
 }
 
 // varying matches what depends on the run, the host, the example or the size of the schema, after a prefix.
-var varying = regexp.MustCompile(`( id += "|device += ")[^"]+|(size_bytes += |# \(|main.tf line |\n )\d+`)
+var varying = regexp.MustCompile(`( id += ")[^"]+|(# \(|main.tf line |\n )\d+`)
 
 var outputsDiff = regexp.MustCompile(`\nChanges to Outputs:\n( .*\n)+`)
 

@@ -10,37 +10,17 @@ import (
 	"testing"
 )
 
-// sizes refreshes the state and returns the sizes of the data disks' file systems.
-func (c *cloud) sizes(t *testing.T) []int64 {
+const sizesOutput = `
+data "holdfast_stores" "sizes" { location = holdfast_cluster.this.location }
+output "sizes" { value = data.holdfast_stores.sizes.stores[*].size_bytes }
+`
+
+// sizes returns the sizes of the data disks' file systems.
+func (c *cloud) sizes(t *testing.T) (all []int64) {
 	t.Helper()
+	c.tf.File(t, "sizes.tf", sizesOutput)
 	c.tf.Must(t, 0, "apply", "-refresh-only", "-auto-approve", "-input=false")
-	var state struct {
-		Values struct {
-			RootModule struct {
-				Resources []struct {
-					Address string `json:"address"`
-					Values  struct {
-						Effective map[string]struct {
-							Stores []struct {
-								Size int64 `json:"size_bytes"`
-							} `json:"stores"`
-						} `json:"effective"`
-					} `json:"values"`
-				} `json:"resources"`
-			} `json:"root_module"`
-		} `json:"values"`
-	}
-	if err := json.Unmarshal([]byte(c.tf.Must(t, 0, "show", "-json")), &state); err != nil {
-		t.Fatal(err)
-	}
-	var all []int64
-	for _, r := range state.Values.RootModule.Resources {
-		for _, n := range r.Values.Effective {
-			for _, s := range n.Stores {
-				all = append(all, s.Size)
-			}
-		}
-	}
+	must(t, json.Unmarshal([]byte(c.tf.Must(t, 0, "output", "-json", "sizes")), &all))
 	if len(all) != len(c.zones) {
 		t.Fatalf("sizes: %v", all)
 	}

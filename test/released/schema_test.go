@@ -42,6 +42,14 @@ func directory(t *testing.T) *terraform.Dir {
 	return tf
 }
 
+// withdrawn has the attributes of the previous release for whose removal the changelog has an upgrade step.
+var withdrawn = []string{
+	"resource holdfast_cluster.effective.side_disk.device",
+	"resource holdfast_cluster.effective.side_disk.size_bytes",
+	"resource holdfast_cluster.effective.stores.device",
+	"resource holdfast_cluster.effective.stores.size_bytes",
+}
+
 // TestSchema checks that every attribute of the previous release's provider, resources and data sources still exists with the
 // same type, and can still be set and read as before.
 func TestSchema(t *testing.T) {
@@ -59,8 +67,10 @@ func TestSchema(t *testing.T) {
 		name, text, _ := strings.Cut(line, ": ")
 		was := parseAttribute(text)
 		is, ok := now[name]
+		if ok == slices.Contains(withdrawn, name) {
+			t.Errorf("%s: it exists: %t, and is listed as withdrawn: %[2]t", name, ok)
+		}
 		if !ok {
-			t.Errorf("%s was removed", name)
 			continue
 		}
 		if why := was.lost(is); why != "" {

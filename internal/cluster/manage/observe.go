@@ -184,9 +184,7 @@ func (s *Observation) known() map[string]plan.Known {
 		was, there := s.Current.Nodes[name]
 		server := there && !was.Client
 		k := plan.Observed(n.Status)
-		if server && !k.HoldsData() { // unreachable, but it was created and may hold data
-			k.Stores = make([]platform.Directory, max(len(s.Current.Stores), 1))
-		}
+		k.HoldsData = k.HoldsData || server // an unreachable server was created, and may hold data
 		all[name] = k
 	}
 	return all

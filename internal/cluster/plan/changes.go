@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/layout"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -73,7 +74,7 @@ func CheckForeignMachines(want spec.Cluster, known map[string]Known, machines ma
 	}
 	var lines []string
 	for _, name := range want.Names() {
-		if _, there := machines[name]; !there && known[name].HoldsData() {
+		if _, there := machines[name]; !there && known[name].HoldsData {
 			lines = append(lines, fmt.Sprintf("  node %s: nothing at %s belongs to this cluster, but the node holds data", name, want.Location.Machines[name].Address))
 		}
 	}
@@ -97,12 +98,12 @@ func missing(from, in map[string]spec.Node) []string {
 
 // Notices returns the warnings about the risks of a change that its operations do not show. specs are the specs derived
 // from want, for the nodes whose machines are known.
-func Notices(old, want spec.Cluster, known map[string]Known, specs map[string]*agentapi.Spec) []problem.Error {
+func Notices(old, want spec.Cluster, nodes observe.Nodes, specs map[string]*agentapi.Spec) []problem.Error {
 	all := append(spec.OptionNotices(old, want), present(toleranceNotice(old, want),
 		ReplacementNotice(want, Replaced(old, want)), zoneNotice(old, want), localNotice(old, want), retentionNotice(old, want))...)
 	all = append(all, spec.HistorySettingsKept(old.Settings, want.Settings)...)
 	if old.FailoverMode != want.FailoverMode {
-		all = append(all, OneDevice(want, known, specs)...)
+		all = append(all, OneDevice(want, nodes, specs)...)
 	}
 	return all
 }
@@ -127,19 +128,19 @@ func retentionNotice(old, want spec.Cluster) *problem.Error {
 
 // OneDevice returns a single warning that lists the nodes whose log would fail over to the device that already holds
 // its store. It relies on the devices that the nodes have reported.
-func OneDevice(want spec.Cluster, known map[string]Known, specs map[string]*agentapi.Spec) []problem.Error {
+func OneDevice(want spec.Cluster, nodes observe.Nodes, specs map[string]*agentapi.Spec) []problem.Error {
 	var lines []string
 	for _, name := range want.Names() {
-		s, n := specs[name], known[name]
+		s, st := specs[name], nodes[name].Status
 		if s == nil {
 			continue
 		}
-		dirs := n.Stores
-		if n.SideDisk != nil {
-			dirs = append(slices.Clone(dirs), *n.SideDisk)
+		dirs := st.Stores
+		if st.Side != nil {
+			dirs = append(slices.Clone(dirs), *st.Side)
 		}
 		for _, shared := range layout.SharedDevices(s, func(path string) (device, number string) {
-			if i := slices.IndexFunc(dirs, func(d platform.Directory) bool { return d.Path == path }); i >= 0 {
+			if i := slices.IndexFunc(dirs, func(d agentapi.StoreStatus) bool { return d.Path == path }); i >= 0 {
 				device = dirs[i].Device
 			}
 			return device, device

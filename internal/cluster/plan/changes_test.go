@@ -13,6 +13,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/clustertest"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
@@ -23,7 +24,7 @@ func asKnown(d spec.Cluster) map[string]Known {
 	all := map[string]Known{}
 	for name, m := range clustertest.Machines(d) {
 		s := clustertest.Specs(d)[name]
-		all[name] = Known{Running: true, Backend: s.RaftLogStore.Backend, Stores: m.Stores, SideDisk: &m.SideDisk}
+		all[name] = Known{Running: true, Backend: s.RaftLogStore.Backend, HoldsData: len(m.Stores) > 0}
 	}
 	return all
 }
@@ -51,7 +52,7 @@ func TestClients(t *testing.T) {
 		t.Errorf("removing a client while a server is down was refused: %v", p)
 	}
 	for _, d := range [][2]spec.Cluster{{three, four}, {four, three}} {
-		if all := Notices(d[0], d[1], asKnown(d[0]), clustertest.Specs(d[1])); len(all) > 0 {
+		if all := Notices(d[0], d[1], nil, clustertest.Specs(d[1])); len(all) > 0 {
 			t.Errorf("unexpected warnings: %v", all)
 		}
 	}
@@ -135,7 +136,7 @@ func TestRefusals(t *testing.T) {
 func TestNotices(t *testing.T) {
 	for name, tc := range map[string]struct {
 		change func(*spec.Cluster)
-		now    func(map[string]Known)
+		now    func(observe.Nodes)
 		want   []string // substrings of the warnings
 	}{
 		"nothing": {},
@@ -144,8 +145,8 @@ func TestNotices(t *testing.T) {
 		}},
 		"failover to the store's own disk": {
 			change: func(d *spec.Cluster) { d.FailoverMode = options.SideDisk },
-			now: func(now map[string]Known) {
-				now["b"].SideDisk.Device = now["b"].Stores[0].Device
+			now: func(now observe.Nodes) {
+				now["b"].Status.Side.Device = now["b"].Status.Stores[0].Device
 			},
 			want: []string{
 				"\n  node b: the store /n/b/data1 and its failover directory /n/b/side are both on device /dev/n/b/data1: a stall would affect both",
@@ -153,9 +154,9 @@ func TestNotices(t *testing.T) {
 		},
 		"no engine has ever run": {
 			change: func(d *spec.Cluster) { d.FailoverMode = options.SideDisk },
-			now: func(now map[string]Known) {
+			now: func(now observe.Nodes) {
 				for name := range now {
-					now[name] = Known{}
+					now[name] = observe.Node{}
 				}
 			},
 		},
@@ -171,7 +172,10 @@ func TestNotices(t *testing.T) {
 			if tc.change != nil {
 				tc.change(&want)
 			}
-			now := asKnown(old)
+			now := observe.Nodes{}
+			for _, name := range old.Names() {
+				now[name] = observe.Node{Name: name, Status: clustertest.ConvergedStatus(t, old, name)}
+			}
 			if tc.now != nil {
 				tc.now(now)
 			}

@@ -58,7 +58,7 @@ func degraded(old, want spec.Cluster, known map[string]Known) *problem.Error {
 func stopped(want spec.Cluster, known map[string]Known) []string {
 	var down []string
 	for _, name := range want.Names() {
-		if k, seen := known[name]; seen && want.Nodes[name].Voter && !k.Running && k.HoldsData() {
+		if k, seen := known[name]; seen && want.Nodes[name].Voter && !k.Running && k.HoldsData {
 			down = append(down, name)
 		}
 	}

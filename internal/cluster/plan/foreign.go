@@ -87,7 +87,7 @@ func (u Update) foreignChange(members []string) foreignChange {
 	// After a failed apply, the state also has nodes that never joined.
 	c.members.Nodes = maps.Clone(c.members.Nodes)
 	maps.DeleteFunc(c.members.Nodes, func(name string, _ spec.Node) bool {
-		return !u.Known[name].HoldsData() || (members != nil && !slices.Contains(members, name))
+		return !u.Known[name].HoldsData || (members != nil && !slices.Contains(members, name))
 	})
 	// A cluster that the refresh could not observe may well be serving.
 	if len(u.Ready) > 0 || slices.ContainsFunc(c.members.Servers(), u.responded) {

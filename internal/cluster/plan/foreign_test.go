@@ -79,7 +79,7 @@ func TestDeletedFirst(t *testing.T) {
 				u.Unknown = append(u.Unknown, "nodes."+n+".stores.0.match.ebs_volume_id")
 			}
 			if !strings.Contains(tc.uncreated, n) {
-				u.Known[n] = Known{Stores: make([]platform.Directory, 1)}
+				u.Known[n] = Known{HoldsData: true}
 			}
 		}
 		for n := range strings.SplitSeq(tc.unknown, "") {

@@ -9,7 +9,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
 // Known is the part of a node's last observed state that a plan depends on. The zero value is a node that was never
@@ -21,24 +20,13 @@ type Known struct {
 	Backend string
 	// Stalled are the stores whose data disk hangs or fails. It is empty if that is unknown.
 	Stalled []string
-	// Stores and SideDisk are the node's directories. A node with stores holds data.
-	Stores   []platform.Directory
-	SideDisk *platform.Directory
+	// HoldsData is true if the node's stores have been created.
+	HoldsData bool
 }
-
-// HoldsData reports whether the node's stores have been created.
-func (k Known) HoldsData() bool { return len(k.Stores) > 0 }
 
 // Observed converts an agent's status to a Known.
 func Observed(st agentapi.Status) Known {
-	k := Known{Running: EngineHasProcess(st.Engine.State), Backend: BackendOnDisk(st)}
-	for _, s := range st.Stores {
-		k.Stores = append(k.Stores, platform.Directory{Path: s.Path, Device: s.Device})
-	}
-	if s := st.Side; s != nil {
-		k.SideDisk = &platform.Directory{Path: s.Path, Device: s.Device}
-	}
-	return k
+	return Known{Running: EngineHasProcess(st.Engine.State), Backend: BackendOnDisk(st), HoldsData: len(st.Stores) > 0}
 }
 
 // EngineHasProcess reports whether an engine in the given state has a process.

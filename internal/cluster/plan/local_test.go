@@ -67,7 +67,7 @@ func TestAnotherDataDisk(t *testing.T) {
 			refusals := Refusals(old, want, known)
 			says(refusals, "This data disk cannot be replaced now", tc.refused)
 			if len(refusals) == 0 {
-				says(Notices(old, want, known, nil), Local(onSSDs("abc", "c")).What, tc.notice)
+				says(Notices(old, want, nil, nil), Local(onSSDs("abc", "c")).What, tc.notice)
 			}
 		})
 	}

@@ -6,8 +6,6 @@ package plan
 import (
 	"cmp"
 	"slices"
-
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 )
 
 // Stage is a part of an apply. Stages run in the order of their values, and a plan lists its operations in that order.
@@ -119,8 +117,6 @@ type Operation struct {
 	Irreversible bool `json:"irreversible,omitempty"`
 	// Machine is the name of the node's cloud machine, with which the names of its resources in Text start.
 	Machine string `json:"machine,omitempty"`
-	// Keeps has the values that the platform's steps cannot change. Only MayChange reads it.
-	Keeps platform.DiskValues `json:"-"`
 }
 
 // String returns the line that progress reports show.

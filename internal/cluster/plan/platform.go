@@ -39,13 +39,12 @@ func platformOperations(l spec.Location, node string, steps []platform.Step) Ope
 			if down >= 0 && (ops[down].Kind == KindReboot) == (s.Impact == platform.Reboots) {
 				ops[down].Text += "; " + s.Text
 				ops[down].Irreversible = ops[down].Irreversible || s.Irreversible
-				ops[down].Keeps &= s.Keeps
 				continue
 			}
 			down = len(ops)
 		}
 		ops = append(ops, Operation{Kind: cmp.Or(lateKinds[s.Impact], KindPlatform), Node: node, Text: PlatformPrefix(l) + s.Text, Effect: effect,
-			Conditional: s.Conditional, Irreversible: s.Irreversible, Machine: s.Machine, Keeps: s.Keeps})
+			Conditional: s.Conditional, Irreversible: s.Irreversible, Machine: s.Machine})
 	}
 	return ops
 }

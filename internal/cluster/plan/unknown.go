@@ -205,24 +205,6 @@ var inputsOf = map[Kind][]string{
 	KindRestore:      {"restore_from", "restore_keep_acls"},
 }
 
-// MayChange returns the values of its node's disks that may be different after the operation.
-func (o Operation) MayChange() platform.DiskValues {
-	if o.Kind == KindPlatform || o.Kind == KindStartAgent || o.Kind == KindReplaceStore || o.Effect == EffectStop {
-		return platform.AllDiskValues &^ o.Keeps
-	}
-	changes := spec.Unknown(o.inputs()).Any
-	switch {
-	case o.Kind != KindSpec:
-	case changes("stores.*.disk.min_size_bytes"):
-		return platform.StoreSizes
-	case changes("side_disk.disk.min_size_bytes"):
-		return platform.SideSize
-	case changes("stores.*.disk", "side_disk.disk"):
-		return platform.AllDiskValues
-	}
-	return 0
-}
-
 // UnknownMayDisrupt reports whether the unknown values can add a step that stops, restarts or upgrades a node. Any change
 // may add one for a node whose state is uncertain.
 func (u Update) UnknownMayDisrupt() bool {

@@ -75,21 +75,3 @@ func TestWorstCase(t *testing.T) {
 		}
 	}
 }
-
-func TestMayChange(t *testing.T) {
-	stop := PlatformOperations(spec.Location{}, platform.Pending{"a": {
-		{Impact: platform.Stops, Keeps: platform.AllDiskValues},
-		{Impact: platform.Stops, Keeps: platform.DiskSizes},
-	}})
-	for want, o := range map[platform.DiskValues]Operation{
-		0:                      {Kind: KindPlatform, Keeps: platform.AllDiskValues},
-		platform.DeviceNames:   stop[0],
-		platform.StoreSizes:    {Kind: KindSpec, Text: specPrefix + "stores.0.disk.min_size_bytes: 1 → 2"},
-		platform.SideSize:      {Kind: KindSpec, Text: specPrefix + "side_disk.disk.min_size_bytes: 1 → 2"},
-		platform.AllDiskValues: {Kind: KindSpec, Text: specPrefix + "side_disk.disk.match.serial: x → y"},
-	} {
-		if got := o.MayChange(); got != want {
-			t.Errorf("%+v: got %b, want %b", o, got, want)
-		}
-	}
-}

@@ -121,7 +121,7 @@ func Compute(u Update, seen Observation) Result {
 		return r
 	}
 	r.Operations, r.Specs = u.Operations(seen), base.Specs(u.ID, u.Old, u.Want)
-	r.Warnings = append(r.Warnings, Notices(old, want, u.Known, r.Specs)...)
+	r.Warnings = append(r.Warnings, Notices(old, want, seen.Nodes, r.Specs)...)
 	r.Warnings = append(r.Warnings, present(u.unknownNotice(r.Operations), ReplacementNotice(old, u.mayBeReplaced()))...)
 	if seen.Nodes != nil {
 		r.Warnings = slices.Concat(r.Warnings, RepairNotice(old, want, seen.Nodes), SlowSideDisks(want, seen.Nodes))
@@ -267,7 +267,8 @@ func (u Update) baseline(seen Observation) Baseline {
 // NeedsNodes reports whether the plan depends on the current status of the agents.
 func (u Update) NeedsNodes() bool {
 	namesStore := slices.ContainsFunc(u.Want.Names(), func(name string) bool { return u.Want.Nodes[name].ReplaceStore != "" })
-	return u.Recorded == nil || Converts(u.Want, u.Known) || namesStore || MovesTogether(u.Old, u.Want) != nil || !u.Replanning && MirrorsWrites(u.Want)
+	warnsOfDisks := !u.Replanning && (MirrorsWrites(u.Want) || u.Old.FailoverMode != u.Want.FailoverMode)
+	return u.Recorded == nil || Converts(u.Want, u.Known) || namesStore || MovesTogether(u.Old, u.Want) != nil || warnsOfDisks
 }
 
 // NeedsDryRun reports whether the plan depends on what the agents would do with their new specs. For unchanged specs, the

@@ -41,7 +41,7 @@ func TestUpdateNeedsNodes(t *testing.T) {
 		if len(blind.Errors) > 0 || u.NeedsNodes() != (tc.refused != nil) {
 			t.Errorf("%s, without a status: errors %v, needs the status: %t", name, blind.Errors, u.NeedsNodes())
 		}
-		if diff := cmp.Diff(Notices(u.Old, u.Want, u.Known, nil), blind.Warnings); diff != "" {
+		if diff := cmp.Diff(Notices(u.Old, u.Want, nil, nil), blind.Warnings); diff != "" {
 			t.Errorf("%s, warnings without a status: %s", name, diff)
 		}
 		var got []string

@@ -320,22 +320,7 @@ type Step struct {
 	Irreversible bool `json:"irreversible,omitempty"`
 	// Machine is the name of the node's machine, if the platform names it. The names of its disks start with it.
 	Machine string `json:"machine,omitempty"`
-	// Keeps has the values that the step cannot change.
-	Keeps DiskValues `json:"keeps,omitempty"`
 }
-
-// DiskValues is a set of the values that an agent reports about its node's disks.
-type DiskValues uint8
-
-// The elements of DiskValues. Their numbers are stored in Terraform's private state.
-const (
-	DeviceNames DiskValues = 1 << iota
-	StoreSizes
-	SideSize
-
-	DiskSizes     = StoreSizes | SideSize
-	AllDiskValues = DeviceNames | DiskSizes
-)
 
 // Impact is what a step means for the node's machine. It is empty if the machine keeps running.
 type Impact string

@@ -43,7 +43,7 @@ func TestHideUncertain(t *testing.T) {
 			nodes := map[string]effective.Node{}
 			for _, name := range []string{"a", "b"} {
 				n := effective.Node{Agent: effective.AgentRunning, AgentVersion: types.StringValue("1"), WALFailover: effective.Mode{Sides: []string{}},
-					Stores: []effective.Store{onDisk("/data", "/dev/sdb", 1)}}
+					Stores: []effective.Store{{Path: "/data"}}}
 				n = effective.Planned(configured(t, config), name, n, nil)
 				if name == tc.drifted {
 					n.SpecDifferences = []string{"log.level: debug → info"}

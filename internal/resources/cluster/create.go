@@ -136,7 +136,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	}
 	v := r.afterApply(after, w, nil, resp.Private, &resp.Diagnostics)
 	observeCA(after, &m, w.Platform, w.Want, v.seen.Nodes)
-	for _, p := range plan.OneDevice(w.Want, effective.Known(v.effective), v.specs) {
+	for _, p := range plan.OneDevice(w.Want, v.seen.Nodes, v.specs) {
 		resp.Diagnostics.Append(diags.Warning(p))
 	}
 	if failure != nil {

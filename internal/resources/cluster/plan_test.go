@@ -18,14 +18,10 @@ func asWanted(d spec.Cluster) map[string]effective.Node {
 		now := effective.Node{Agent: effective.AgentRunning, AgentVersion: types.StringValue("1")}
 		m := clustertest.Machines(d)[name]
 		for _, s := range m.Stores {
-			now.Stores = append(now.Stores, onDisk(s.Path, s.Device, 1))
+			now.Stores = append(now.Stores, effective.Store{Path: s.Path})
 		}
-		now.SideDisk = new(onDisk(m.SideDisk.Path, m.SideDisk.Device, 1))
+		now.SideDisk = &effective.Store{Path: m.SideDisk.Path}
 		all[name] = effective.Planned(d, name, now, clustertest.Specs(d)[name])
 	}
 	return all
-}
-
-func onDisk(path, device string, size int64) effective.Store {
-	return effective.Store{Path: path, Device: types.StringValue(device), SizeBytes: types.Int64Value(size)}
 }

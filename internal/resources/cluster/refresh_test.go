@@ -18,14 +18,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
-// In a plan that repairs a node whose agent is down, agent_version is unknown but the other values are binding. After a
-// reboot the disks return as different loop devices, which the state must not show before the next refresh. The test
+// In a plan that repairs a node whose agent is down, agent_version is unknown but the other values are binding. The test
 // fails if "effective" is read with decode, which requires every value to be known.
 func TestPlannedEffectiveOfASilentNode(t *testing.T) {
 	d := spec.Cluster{FailoverMode: options.Disabled, Nodes: map[string]spec.Node{"a": {Voter: true, LogStore: options.RaftLogStore{Backend: "wal"}}}}
 	before := effective.Node{
 		Agent: effective.AgentUnreachable, Engine: agentapi.EngineRunning,
-		Stores: []effective.Store{onDisk("/srv/a/data1/store", "/dev/loop1", 10<<30)},
+		Stores: []effective.Store{{Path: "/srv/a/data1/store"}},
 	}
 	before.RaftLogStore.Backend = "wal"
 	v, ds := effective.Value(t.Context(), map[string]effective.Node{"a": effective.Planned(d, "a", before, nil)})
@@ -42,7 +41,7 @@ func TestPlannedEffectiveOfASilentNode(t *testing.T) {
 		t.Errorf("agent_version is %v, want unknown", planned["a"].AgentVersion)
 	}
 	after := before
-	after.Stores = []effective.Store{onDisk("/srv/a/data1/store", "/dev/loop2", 10<<30)}
+	after.Stores = nil
 	if diff := cmp.Diff(before.Stores, effective.AfterApply(after, planned["a"]).Stores); diff != "" {
 		t.Errorf("stores after the apply (-planned +state):\n%s", diff)
 	}

@@ -58,19 +58,15 @@ func hideUncertain(ctx context.Context, m, was *model.Cluster, u plan.Update, ds
 	m.Effective = effective.PlannedValue(ctx, names, certain, ds)
 }
 
-// withOutcomes returns the planned "effective" attribute without the values that the operations may change as a side effect.
+// withOutcomes returns the planned "effective" attribute without the versions that the operations change.
 // The state must keep every planned value, so the next refresh would report such a change as drift.
 func withOutcomes(ctx context.Context, m *model.Cluster, want spec.Cluster, ops plan.Operations, ds *diag.Diagnostics) types.Map {
 	nodes := effective.Of(ctx, m, ds)
 	for _, o := range ops {
-		n, known := nodes[o.Node]
-		if !known {
-			continue
-		}
-		if o.Kind == plan.KindUpgrade {
+		if n, known := nodes[o.Node]; known && o.Kind == plan.KindUpgrade {
 			n.AgentVersion = types.StringUnknown()
+			nodes[o.Node] = n
 		}
-		nodes[o.Node] = n.WithUnknown(o.MayChange())
 	}
 	return effective.PlannedValue(ctx, want.Names(), nodes, ds)
 }

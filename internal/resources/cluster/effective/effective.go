@@ -47,14 +47,7 @@ type Node struct {
 
 // known returns the facts about the node that a plan depends on.
 func (n Node) known() plan.Known {
-	k := plan.Known{Running: plan.EngineHasProcess(n.Engine), Backend: n.RaftLogStore.Backend}
-	for _, s := range n.Stores {
-		k.Stores = append(k.Stores, s.directory())
-	}
-	if n.SideDisk != nil {
-		k.SideDisk = new(n.SideDisk.directory())
-	}
-	return k
+	return plan.Known{Running: plan.EngineHasProcess(n.Engine), Backend: n.RaftLogStore.Backend, HoldsData: len(n.Stores) > 0}
 }
 
 // Created reports for each node whether it has been created.
@@ -98,20 +91,10 @@ type Mode struct {
 	Sides []string `tfsdk:"sides"`
 }
 
-// Store is the directory of a store or of the side disk. Its device and size are unknown in a plan that
-// changes disks.
+// Store is the directory of a store or of the side disk. It omits the device, which any boot may rename, and the size. The
+// data source holdfast_stores reports both.
 type Store struct {
-	Path      string       `tfsdk:"path"`
-	Device    types.String `tfsdk:"device"`
-	SizeBytes types.Int64  `tfsdk:"size_bytes"`
-}
-
-func storeOf(s agentapi.StoreStatus) Store {
-	return Store{Path: s.Path, Device: types.StringValue(s.Device), SizeBytes: types.Int64Value(s.SizeBytes)}
-}
-
-func (s Store) directory() platform.Directory {
-	return platform.Directory{Path: s.Path, Device: s.Device.ValueString()}
+	Path string `tfsdk:"path"`
 }
 
 // Observed converts an agent's status to a Node. want is the spec that the configuration implies, or nil if
@@ -157,10 +140,10 @@ func Observed(n observe.Node, pending observe.Pending, want *agentapi.Spec, last
 	}
 	e.RaftLogStore.Backend = plan.BackendOnDisk(st)
 	for _, s := range st.Stores {
-		e.Stores = append(e.Stores, storeOf(s))
+		e.Stores = append(e.Stores, Store{Path: s.Path})
 	}
 	if s := st.Side; s != nil {
-		e.SideDisk = new(storeOf(*s))
+		e.SideDisk = &Store{Path: s.Path}
 	}
 	return e
 }
@@ -216,17 +199,8 @@ func Planned(d spec.Cluster, name string, now Node, want *agentapi.Spec) Node {
 	if want != nil {
 		p.WALFailover.Sides = after.Sides()
 		if want.SideDisk != nil {
-			side := Store{Path: want.SideDisk.Path, Device: types.StringUnknown(), SizeBytes: types.Int64Unknown()}
-			if now.SideDisk != nil {
-				side.Device, side.SizeBytes = now.SideDisk.Device, now.SideDisk.SizeBytes
-			}
-			p.SideDisk = &side
+			p.SideDisk = &Store{Path: want.SideDisk.Path}
 		}
-	}
-	if slices.ContainsFunc(now.Pending, func(line string) bool {
-		return strings.HasPrefix(line, agentapi.PartDisks+":") || strings.HasPrefix(line, plan.LocalPrefix)
-	}) {
-		p = p.WithUnknown(platform.AllDiskValues)
 	}
 	p.SpecDifferences, p.RestartRequired, p.Pending = []string{}, []string{}, []string{}
 	return p
@@ -249,34 +223,10 @@ func (n Node) Shortfalls(d spec.Cluster, name string, want *agentapi.Spec) (line
 }
 
 // AfterApply returns the state to record after an apply. It is the observed state, except that informational values keep what
-// the plan promised, as Terraform requires. For example, a device may be renumbered when a machine is repaired, which
-// the next refresh then shows.
+// the plan promised, as Terraform requires.
 func AfterApply(now, planned Node) Node {
-	observed := slices.Clone(now.Stores)
-	if now.SideDisk != nil {
-		observed = append(observed, *now.SideDisk)
-	}
-	promised := func(s Store) Store {
-		was := Store{Path: s.Path, Device: types.StringValue(""), SizeBytes: types.Int64Value(0)}
-		if i := slices.IndexFunc(observed, func(o Store) bool { return o.Path == s.Path }); i >= 0 {
-			was = observed[i]
-		}
-		if s.Device.IsUnknown() {
-			s.Device = was.Device
-		}
-		if s.SizeBytes.IsUnknown() {
-			s.SizeBytes = was.SizeBytes
-		}
-		return s
-	}
-	now.Stores = []Store{}
-	for _, s := range planned.Stores {
-		now.Stores = append(now.Stores, promised(s))
-	}
-	now.SideDisk = nil
-	if planned.SideDisk != nil {
-		now.SideDisk = new(promised(*planned.SideDisk))
-	}
+	now.Stores = model.NonNil(planned.Stores)
+	now.SideDisk = planned.SideDisk
 	if now.Overridden != nil || planned.Overridden != nil { // the next refresh shows the remaining overrides
 		now.Overridden, now.RaftLogStore, now.WALFailover = planned.Overridden, planned.RaftLogStore, planned.WALFailover
 	}

@@ -52,7 +52,7 @@ func TestObserved(t *testing.T) {
 				s.Spec.SideDisk.Path, s.Side.Path = "/elsewhere", "/elsewhere"
 			},
 			differ: func(e *Node) {
-				e.WALFailover.Sides, e.SideDisk = []string{"/elsewhere"}, new(storeOf(agentapi.StoreStatus{Path: "/elsewhere", Device: "/dev/sideb", SizeBytes: 1}))
+				e.WALFailover.Sides, e.SideDisk = []string{"/elsewhere"}, &Store{Path: "/elsewhere"}
 				e.SpecDifferences = []string{"side_disk.path: /elsewhere → /n/b/side"}
 			},
 		},
@@ -63,6 +63,9 @@ func TestObserved(t *testing.T) {
 					Failover: api.Failover{Mode: options.SideDisk, Active: agentapi.Secondary, SwitchCount: 1, Sides: []api.Side{{Path: "/n/b/side", Armed: true}}}}}}
 				s.Problems = []agentapi.Problem{{What: "a disk hangs"}}
 			},
+		},
+		"devices that a boot has renamed are not drift": {
+			change: func(s *agentapi.Status) { s.Stores[0].Device, s.Side.Device = s.Side.Device, s.Stores[0].Device },
 		},
 		"an enlarged disk": {
 			pending: observe.Pending{"b": {Operations: []agentapi.Operation{{Part: "disks", Text: "grow the ext4 of /dev/sdb from 10G to 12G"}}}},
@@ -147,29 +150,11 @@ func TestUnresponsiveNode(t *testing.T) {
 	}
 }
 
-// TestPendingDisks checks that pending disk operations make the planned devices and sizes unknown, and that the apply
-// fills them in. Other pending operations leave them known.
-func TestPendingDisks(t *testing.T) {
+// A node that does not report its pending operations keeps the previous ones.
+func TestUnreportedPending(t *testing.T) {
 	d := clustertest.ThreeNodes()
 	now := converged(t, d, "a")
-	now.Pending = []string{"services: write the unit holdfast-engine.service"}
-	p := Planned(d, "a", now, clustertest.Specs(d)["a"])
-	if len(p.Pending) != 0 || p.Stores[0] != now.Stores[0] || *p.SideDisk != *now.SideDisk {
-		t.Errorf("planned: %+v", p)
-	}
-	now.Pending = append(now.Pending, "disks: grow the ext4 of /dev/sdb from 10G to 12G")
-	p = Planned(d, "a", now, clustertest.Specs(d)["a"])
-	for _, s := range append(slices.Clone(p.Stores), *p.SideDisk) {
-		if !s.SizeBytes.IsUnknown() || !s.Device.IsUnknown() || s.Path == "" {
-			t.Errorf("planned: %+v", s)
-		}
-	}
-	after := converged(t, d, "a")
-	after.Stores = []Store{onDisk(after.Stores[0].Path, "/dev/sdc", 12)}
-	if got := AfterApply(after, p); got.Stores[0] != after.Stores[0] || *got.SideDisk != *after.SideDisk {
-		t.Errorf("after the apply: %+v", got)
-	}
-	// A node that does not report its pending operations keeps the previous ones.
+	now.Pending = []string{"services: write the unit holdfast-engine.service", "disks: grow the ext4 of /dev/sdb from 10G to 12G"}
 	if got := Observed(observe.Node{Name: "a", Status: clustertest.ConvergedStatus(t, d, "a")}, observe.Pending{}, clustertest.Specs(d)["a"], now); len(got.Pending) != 2 {
 		t.Errorf("node that reports no pending operations: %v", got.Pending)
 	}
@@ -181,14 +166,10 @@ func converged(t *testing.T, d spec.Cluster, name string) Node {
 	return Observed(observe.Node{Name: name, Status: clustertest.ConvergedStatus(t, d, name)}, nil, clustertest.Specs(d)[name], Node{})
 }
 
-func onDisk(path, device string, size int64) Store {
-	return storeOf(agentapi.StoreStatus{Path: path, Device: device, SizeBytes: size})
-}
-
 // TestEffectiveAfterApply checks that an apply returns the planned values of informational attributes.
 func TestEffectiveAfterApply(t *testing.T) {
-	planned := Node{AgentVersion: types.StringValue("1"), Stores: []Store{onDisk("/s", "/dev/loop1", 1)}}
-	now := Node{AgentVersion: types.StringValue("2"), Engine: "running", Stores: []Store{onDisk("/s", "/dev/loop7", 2)}}
+	planned := Node{AgentVersion: types.StringValue("1"), Stores: []Store{{Path: "/s"}}}
+	now := Node{AgentVersion: types.StringValue("2"), Engine: "running", Stores: []Store{{Path: "/t"}}}
 	if diff := cmp.Diff(Node{AgentVersion: planned.AgentVersion, Engine: "running", Stores: planned.Stores}, AfterApply(now, planned)); diff != "" {
 		t.Error(diff)
 	}

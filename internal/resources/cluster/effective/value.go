@@ -6,13 +6,11 @@ package effective
 import (
 	"context"
 	"maps"
-	"slices"
 
 	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
@@ -55,26 +53,5 @@ func PlannedValue(ctx context.Context, names []string, known map[string]Node, ds
 // OnUnknownMachine returns n without the values that its machine determines rather than the configuration.
 func (n Node) OnUnknownMachine() Node {
 	n.AgentVersion = types.StringUnknown()
-	return n.WithUnknown(platform.AllDiskValues)
-}
-
-// WithUnknown returns n without the given values.
-func (n Node) WithUnknown(values platform.DiskValues) Node {
-	hide := func(s Store, size platform.DiskValues) Store {
-		if values&platform.DeviceNames != 0 {
-			s.Device = types.StringUnknown()
-		}
-		if values&size != 0 {
-			s.SizeBytes = types.Int64Unknown()
-		}
-		return s
-	}
-	n.Stores = slices.Clone(n.Stores)
-	for i, s := range n.Stores {
-		n.Stores[i] = hide(s, platform.StoreSizes)
-	}
-	if n.SideDisk != nil {
-		n.SideDisk = new(hide(*n.SideDisk, platform.SideSize))
-	}
 	return n
 }

@@ -93,9 +93,7 @@ func effectiveAttributes() map[string]schema.Attribute {
 
 func directoryAttributes(of string) map[string]schema.Attribute {
 	return map[string]schema.Attribute{
-		"path":       schema.StringAttribute{Computed: true, MarkdownDescription: "Directory of " + of + "."},
-		"device":     schema.StringAttribute{Computed: true, MarkdownDescription: "Block device of its file system, or empty."},
-		"size_bytes": schema.Int64Attribute{Computed: true, MarkdownDescription: "Size of its file system in bytes."},
+		"path": schema.StringAttribute{Computed: true, MarkdownDescription: "Directory of " + of + ". For its device and size, see `holdfast_stores`."},
 	}
 }
 

@@ -7,7 +7,7 @@ import "github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platf
 
 // step returns the action as a plan shows it in a parallel task.
 func (a Action) step() platform.Step {
-	s := platform.Step{Text: a.String(), Impact: impacts[a.Do], Irreversible: a.Do == DeleteDisk || a.growsDisk(), Keeps: a.keeps()}
+	s := platform.Step{Text: a.String(), Impact: impacts[a.Do], Irreversible: a.Do == DeleteDisk || a.growsDisk()}
 	if a.Do == StopInstance && a.Instance.Local() {
 		s.Text += ", which erases its local SSDs"
 		s.Irreversible = true
@@ -19,25 +19,3 @@ func (a Action) step() platform.Step {
 }
 
 func (a Action) growsDisk() bool { return a.Do == GrowDisk || a.Grows }
-
-// keeps returns the values that the action cannot change. Linux may name the devices differently at every boot.
-func (a Action) keeps() platform.DiskValues {
-	switch {
-	case a.growsDisk() && a.Disk.Role() == SideRole:
-		return platform.DeviceNames | platform.StoreSizes
-	case a.growsDisk() && a.Disk.Role() != BootRole:
-		return platform.DeviceNames | platform.SideSize
-	}
-	switch a.Do {
-	case GrowDisk, TuneDisk, LabelDisks, KeepDisk, TieDisk, SetRestart, SetLabels, SetTags, SetMetadata, ChangeLogin,
-		Protect, Unprotect, ReserveAddress, ReleaseAddress, JoinGroup, SetAccount:
-		return platform.AllDiskValues
-	case StopInstance, StartInstance, RebootInstance, SetType:
-		if a.Instance.Local() {
-			return platform.SideSize
-		}
-		return platform.DiskSizes
-	default:
-		return 0
-	}
-}
