@@ -82,6 +82,35 @@ func TestAccDriftCheck(t *testing.T) {
 	}
 }
 
+// TestAccQuorumGate runs the example of holdfast_cluster_status as the manual prints it. It fails if the data source refers to the
+// cluster directly, or moves into the check block.
+func TestAccQuorumGate(t *testing.T) {
+	t.Parallel()
+	needAcceptance(t)
+	tf := newWorkdir(newSite(t, os.Geteuid() != 0))
+	tf.variable("directory", tf.site.dir)
+	cluster, err := os.ReadFile("../../examples/drift-check/main.tf")
+	tf.check(err)
+	example, err := os.ReadFile("../../examples/data-sources/holdfast_cluster_status/data-source.tf")
+	tf.check(err)
+	tf.file("main.tf", strings.Replace(string(cluster), `"this"`, `"orders"`, 1))
+	tf.file("status.tf", string(example))
+	const required = "-var=require_quorum=true"
+
+	tf.must(0, "apply", "-auto-approve", required)
+	tf.planIsQuiet()
+	tf.must(0, "plan", "-detailed-exitcode", required)
+
+	_, err = tf.Node("c").Agent().Stop(t.Context())
+	tf.check(err)
+	tf.requireOutput(tf.must(1, "plan", required), "no voter to spare")
+	tf.planShows(2, "The cluster is degraded and cannot lose another voter", "node c: start engine")
+	tf.must(0, "apply", "planned")
+	tf.planIsQuiet()
+	tf.must(0, "plan", "-detailed-exitcode", required)
+	tf.must(0, "destroy", "-auto-approve")
+}
+
 // TestAccNotObserved: examples/drift-check fails while the machines cannot be reached, although the plan is empty.
 func TestAccNotObserved(t *testing.T) {
 	t.Parallel()
