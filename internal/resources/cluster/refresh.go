@@ -69,7 +69,7 @@ func observeCluster(ctx context.Context, p platform.Platform, id string, d spec.
 	if v.seen.Unanswered != nil && err == nil { // the plan reports other errors
 		v.warnings = append(v.warnings, plan.PlatformUnanswered(d, v.seen.Unanswered))
 	}
-	v.warnings = append(v.warnings, plan.HealthWarnings(env.NotDrift(v.health))...)
+	v.warnings = append(v.warnings, plan.HealthWarnings(env.ExplainUnreachable(v.health, cloud))...)
 	if p := plan.BlockingProblems(pending); p != nil {
 		v.warnings = append(v.warnings, *p)
 	}

@@ -52,16 +52,35 @@ func MayPass(ds diag.Diagnostics) bool {
 	})
 }
 
-// NotDrift returns a copy of a verdict whose remedies for unreachable nodes add that their changes in the plan are not drift.
-func NotDrift(v health.Verdict) health.Verdict {
+// ExplainUnreachable returns a copy of a verdict whose remedies for unreachable nodes tell whether their changes in the plan are
+// drift. They are if the platform's steps show that the machine is stopped or missing.
+func ExplainUnreachable(v health.Verdict, steps platform.Pending) health.Verdict {
 	v.Findings = slices.Clone(v.Findings)
 	for i, f := range v.Findings {
-		if f.Kind == health.Unreachable {
+		if f.Kind != health.Unreachable {
+			continue
+		}
+		switch absence(steps[f.Node]) {
+		case platform.Creates:
+			v.Findings[i].Remedy = "Its instance was deleted, or was never created. An apply creates it."
+		case platform.Starts:
+			v.Findings[i].Remedy = "Its instance is not running. An apply starts it."
+		default:
 			v.Findings[i].Remedy = strings.TrimSpace(f.Remedy + " The plan shows a change for a node that it could not observe, which is not evidence of drift. " +
 				"With read_only in the provider, such a plan fails instead.")
 		}
 	}
 	return v
+}
+
+// absence returns Creates if a node's steps show that its machine is missing, Starts if it is stopped, and otherwise nothing.
+func absence(steps []platform.Step) platform.Impact {
+	for _, s := range steps {
+		if s.Impact == platform.Creates || s.Impact == platform.Starts {
+			return s.Impact
+		}
+	}
+	return ""
 }
 
 // ErrNoPending means that an agent returned its status, but not its pending operations.
@@ -71,11 +90,10 @@ var ErrNoPending = errors.New("its agent did not report the state of its disks, 
 // platform reports as stopped or missing was observed.
 func UnobservedNodes(seen plan.Observation, names []string) []error {
 	var all []error
-	absent := func(s platform.Step) bool { return s.Impact == platform.Starts || s.Impact == platform.Creates }
 	for _, name := range names {
 		_, reported := seen.Pending[name]
 		switch n := seen.Nodes[name]; {
-		case !n.Reachable() && !slices.ContainsFunc(seen.Platform[name], absent):
+		case !n.Reachable() && absence(seen.Platform[name]) == "":
 			all = append(all, fmt.Errorf("node %s: %w", name, n.Err))
 		case n.Reachable() && !reported:
 			all = append(all, fmt.Errorf("node %s: %w", name, ErrNoPending))

@@ -128,7 +128,7 @@ func (r *Resource) read(ctx context.Context, req resource.ReadRequest, resp *res
 	maps.Copy(everyone, servers.Nodes) // whether a client node is cut off depends on them
 	verdict := everyone.Health()
 	verdict.Findings = slices.DeleteFunc(verdict.Findings, func(f health.Finding) bool { return !w.Want.Nodes[f.Node].Client })
-	diags.Warn(plan.HealthWarnings(env.NotDrift(verdict)), ds)
+	diags.Warn(plan.HealthWarnings(env.ExplainUnreachable(verdict, seen.Platform)), ds)
 	diags.Warn(plan.AgentWarnings(seen.Pending, nil), ds)
 }
 

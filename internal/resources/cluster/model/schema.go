@@ -148,7 +148,7 @@ func Schema(ctx context.Context) schema.Schema {
 			"reboot_trigger": schema.StringAttribute{
 				Optional: true,
 				MarkdownDescription: "With `ssh` or `gce`: an arbitrary string, such as a date. A new value reboots every existing machine once, servers one at a time and client nodes in batches, " +
-					"after the apply's provisioning steps. Removing it reboots nothing. With `gce`, the machine is stopped and started, which erases local SSDs.",
+					"after the apply's provisioning steps. Removing it reboots nothing. With `gce`, local SSDs keep their data, unless the machine does not respond and must be stopped and started instead.",
 			},
 			"rollout": schema.SingleNestedAttribute{
 				Optional:            true,
