@@ -171,9 +171,13 @@ type RunningConfig struct {
 	Files []string `json:"files"`
 	// Values are keyed by attribute, such as raft_logstore.backend.
 	Values map[string]string `json:"values"`
-	// Sources has the file that set an attribute, unless that is the first one. It is empty for a flag.
+	// Sources has the file that set an attribute, unless that is the first one. It is empty for a flag, and VariableSource
+	// followed by the name for an environment variable.
 	Sources map[string]string `json:"sources,omitempty"`
 }
+
+// VariableSource starts an element of RunningConfig.Sources that names an environment variable.
+const VariableSource = "$"
 
 // Backup is a node's view of the scheduled backups that the leader takes.
 type Backup struct {

@@ -21,7 +21,9 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/conversion"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/hostinfo"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
@@ -44,7 +46,8 @@ func (n *Node) Stores() api.NodeStores {
 	out.Replicas = n.replicas()
 	out.Authority = n.authority.Status()
 	if n.cfg.RunningConfig != nil {
-		out.Config = n.cfg.RunningConfig()
+		active := n.activeSettings(n.partitions[0].Replica).Set
+		out.Config = withVariables(n.cfg.RunningConfig(), active, n.stores.DefaultSettings(), n.cfg.Failover.Mode != options.Disabled)
 	}
 	for _, p := range n.partitions {
 		s := p.Log().Report()
@@ -57,6 +60,25 @@ func (n *Node) Stores() api.NodeStores {
 		out.Stores = append(out.Stores, s)
 	}
 	return out
+}
+
+// withVariables adds to a report the cluster settings whose value on this server comes from its environment. set has the
+// settings of the cluster, and defaults those of this server.
+func withVariables(c *api.RunningConfig, set, defaults map[string]string, failover bool) *api.RunningConfig {
+	for _, s := range settings.All {
+		if _, isSet := set[s.Name]; c == nil || s.Variable == "" || isSet || defaults[s.Name] == s.Default(failover) {
+			continue
+		}
+		more := &api.RunningConfig{
+			Files:   c.Files,
+			Values:  map[string]string{s.Name: defaults[s.Name]},
+			Sources: map[string]string{s.Name: api.VariableSource + s.Variable},
+		}
+		maps.Copy(more.Values, c.Values)
+		maps.Copy(more.Sources, c.Sources)
+		c = more
+	}
+	return c
 }
 
 // replicas returns the servers of the default partition if this one leads it. Only a leader knows how far a server that is

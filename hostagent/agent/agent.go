@@ -107,9 +107,9 @@ type Agent struct {
 	trial    trialClock    // guarded by judging
 	// unlocked reports a failure to lock the binary in memory. It is set before the agent serves.
 	unlocked []agentapi.Problem
-	// otherProgram, dropIns and lastToken cache the parts of the status that are read from the boot disk.
+	// otherProgram, added and lastToken cache the parts of the status that are read from the boot disk.
 	otherProgram lastKnown[bool]
-	dropIns      lastKnown[[]string]
+	added        lastKnown[additions]
 	lastToken    lastKnown[agentapi.EngineToken]
 	// timeouts caches what is read from sys, which is /sys.
 	timeouts lastKnown[[]iotimeout.Pair]
@@ -124,20 +124,21 @@ type Agent struct {
 	converged chan struct{}
 	mu        struct {
 		sync.Mutex
-		next, now *convergence   // requested, and in progress
-		spec      *agentapi.Spec // replaced, never mutated
-		gossipKey string         // the gossip key that belongs to spec
-		dnsToken  string         // the DNS token that belongs to spec
-		stores    storesRecord
-		hash      string         // hash of the current configuration
-		written   *agentapi.Spec // the spec in engine.json, which the next engine starts with
-		convert   bool           // engine.json requests a log conversion
-		configs   configsRecord
-		unit      unitRecord // the engine's unit
-		ran       engineRun
-		problems  []agentapi.Problem
-		refused   *agentapi.Problem // why a new binary was rolled back
-		steps     provisioning
+		next, now   *convergence   // requested, and in progress
+		spec        *agentapi.Spec // replaced, never mutated
+		gossipKey   string         // the gossip key that belongs to spec
+		dnsToken    string         // the DNS token that belongs to spec
+		stores      storesRecord
+		hash        string         // hash of the current configuration
+		written     *agentapi.Spec // the spec in engine.json, which the next engine starts with
+		convert     bool           // engine.json requests a log conversion
+		configs     configsRecord
+		unit        unitRecord // the engine's unit
+		ran         engineRun
+		problems    []agentapi.Problem
+		refused     *agentapi.Problem // why a new binary was rolled back
+		steps       provisioning
+		undelivered undelivered
 		// retryPending is set if the last convergence left work to retry. left counts the consecutive convergences that did,
 		// and ended is when the last one finished.
 		retryPending bool

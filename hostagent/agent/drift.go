@@ -16,23 +16,21 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
-	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/agenttokens"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // reloadBound is how long a convergence waits for an engine to report a reloaded configuration.
 const reloadBound = 3 * time.Second
 
 // drift lists the differences between a running engine's configuration and the spec, grouped by what removes them: a
-// restart, a reload, or a change to a systemd drop-in.
+// restart, a reload, or the user.
 type drift struct {
 	restart, reload []agentapi.Change
-	overridden      []agentapi.Override
-	dropIns         []string
+	overridden      []override
 }
 
 // valueChanges compares the values of an engine with the wanted ones.
@@ -41,6 +39,8 @@ func valueChanges(actual, want map[string]string, spec *agentapi.Spec) []agentap
 		switch {
 		case c.Attribute == "locality": // the platform's default locality never causes a restart
 			return spec.Locality == "" && c.From == ""
+		case c.Attribute == "wal_failover.mode": // a client node has no log
+			return spec.IsClient()
 		case c.Attribute == "side_disk.path": // an added or removed side disk already appears as a change of wal_failover.mode
 			return c.From == "" || c.To == ""
 		case strings.HasPrefix(c.Attribute, "log_sinks."): // sinks are not compared if they come from different logs.yaml files
@@ -50,29 +50,41 @@ func valueChanges(actual, want map[string]string, spec *agentapi.Spec) []agentap
 	})
 }
 
-// classify sorts the differences of an engine by remedy. own is the agent's configuration file. If drop-ins replace the
-// command line, neither a restart nor a reload changes the values that come from elsewhere.
-func classify(changes []agentapi.Change, running *api.RunningConfig, own string, dropIns []string) drift {
-	d := drift{dropIns: dropIns}
+// classify sorts the differences of an engine by remedy. own is the agent's configuration file. Neither a restart nor a
+// reload changes a value that comes from elsewhere, for as long as the additions to the engine's start supply it.
+func classify(changes []agentapi.Change, running *api.RunningConfig, own string, added additions) drift {
+	var d drift
 	for _, c := range changes {
 		source, ok := running.Sources[c.Attribute]
 		if !ok && len(running.Files) > 0 {
 			source = running.Files[0]
 		}
+		readsOwn := slices.Contains(running.Files, own)
 		// foreign is true if the value does not come from the agent's file. A file that precedes the agent's counts as
 		// the source only for attributes that the agent's file does not set.
-		foreign := !slices.Contains(running.Files, own) || source != own && (ok || c.To == options.Default(c.Attribute))
-		switch {
-		case foreign && len(dropIns) > 0:
-			d.overridden = append(d.overridden, agentapi.Override{Attribute: c.Attribute, Actual: c.From, Wanted: c.To, File: cmp.Or(source, dropIns[0])})
-		case c.Restart || foreign: // a reload would use the old command line
-			c.Restart = true
+		foreign := !readsOwn || (source != own && (ok || c.To == options.Default(c.Attribute)))
+		if !foreign {
+			source = own
+		} else if o, lasts := added.override(c, source, readsOwn); lasts {
+			d.overridden = append(d.overridden, o)
+			continue
+		}
+		if c.Restart || foreign { // a reload would use the old command line
+			c.Restart, c.Source = true, describeSource(source)
 			d.restart = append(d.restart, c)
-		default:
+		} else {
 			d.reload = append(d.reload, c)
 		}
 	}
 	return d
+}
+
+// describeSource converts an element of api.RunningConfig.Sources to a phrase.
+func describeSource(source string) string {
+	if name, isVariable := strings.CutPrefix(source, api.VariableSource); isVariable {
+		return "the variable " + name
+	}
+	return cmp.Or(source, "the command line")
 }
 
 // drift compares the configuration that an engine reports with a spec. It is empty for an engine that reports none.
@@ -84,34 +96,18 @@ func (a *Agent) drift(running *api.RunningConfig, spec *agentapi.Spec) drift {
 	if err != nil {
 		return drift{} // the convergence reports this error
 	}
-	changes := valueChanges(running.Values, want, spec)
-	var dropIns []string
-	if a.opts.Systemd && len(changes) > 0 {
-		dropIns = a.dropIns.get(units.EngineUnit, func() []string { return units.EngineOverrides("/") })
-	}
-	return classify(changes, running, filepath.Join(a.engineDir(), nodedir.EngineFile), dropIns)
-}
-
-// problems returns one problem for each file that overrides attributes.
-func (d drift) problems() []agentapi.Problem {
-	var files []string
-	lines := map[string][]string{}
-	for _, o := range d.overridden {
-		if lines[o.File] == nil {
-			files = append(files, o.File)
+	var variables []string
+	for _, s := range settings.All {
+		if _, local := running.Values[s.Name]; local && s.Variable != "" { // the engine reports it only while its variable applies
+			want[s.Name] = s.Default(spec.WALFailover.Mode != options.Disabled)
+			variables = append(variables, s.Variable)
 		}
-		o.Actual = freeform.Mask(o.Attribute, o.Actual)
-		o.Wanted = freeform.Mask(o.Attribute, o.Wanted)
-		lines[o.File] = append(lines[o.File], fmt.Sprintf("%s is %s instead of %s", o.Attribute, cmp.Or(o.Actual, "unset"), cmp.Or(o.Wanted, "unset")))
 	}
-	var all []agentapi.Problem
-	for _, file := range files {
-		all = append(all, agentapi.Problem{What: file + " overrides the engine's configuration", Kind: string(health.Overridden), At: time.Now(), Beside: true,
-			Why: strings.Join(lines[file], "; "),
-			Next: "An apply does not repair this. Remove " + strings.Join(d.dropIns, " and ") +
-				", run systemctl daemon-reload, and apply again. To keep a value, declare it in the cluster's configuration first."})
+	changes := valueChanges(running.Values, want, spec)
+	if len(changes) == 0 {
+		return drift{}
 	}
-	return all
+	return classify(changes, running, filepath.Join(a.engineDir(), nodedir.EngineFile), a.additions(variables))
 }
 
 // currentDrift queries the engine. The result is empty if it does not respond.
@@ -177,7 +173,8 @@ func (a *Agent) pendingEngine(ctx context.Context) []agentapi.Operation {
 	}
 	delete(want, agenttokens.VersionAttribute) // it is in a file of its own
 	add("restore "+path, slices.DeleteFunc(valueChanges(file.Values(), want, spec), func(c agentapi.Change) bool {
-		return strings.HasPrefix(c.Attribute, "log_sinks.") || slices.Contains(d.restart, c) || slices.Contains(d.reload, c)
+		running := slices.ContainsFunc(d.restart, func(r agentapi.Change) bool { return r.Attribute == c.Attribute && r.From == c.From })
+		return strings.HasPrefix(c.Attribute, "log_sinks.") || running || slices.Contains(d.reload, c)
 	}))
 	return ops
 }

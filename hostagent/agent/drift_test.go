@@ -13,11 +13,13 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/engineconfig"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // TestDrift starts from the engine.json of a spec, changes what the engine reads, and checks the remedy for each difference.
@@ -39,6 +41,7 @@ func TestDrift(t *testing.T) {
 		"secret":               {edit: [2]string{key, otherKey}, want: []string{"restart gossip_key: (a value) → (a value)"}},
 		"drop-in": {second: `wal_failover = "disabled"`, dropIn: true, edit: [2]string{`"east"`, `"west"`},
 			want: []string{"restart datacenter: west → east", "extra.hcl wal_failover.mode: disabled → side-disk"}},
+		"another side directory": {second: `wal_failover = "path=/other"`, dropIn: true, want: []string{"extra.hcl side_disk.path: /other → /side"}},
 		"drop-in removed": {second: "wal_failover = \"disabled\"\nlog_level = \"warn\"",
 			want: []string{"restart log.level: warn → info", "restart wal_failover.mode: disabled → side-disk"}},
 	} {
@@ -70,7 +73,7 @@ func TestDrift(t *testing.T) {
 				dropIns = []string{"/override.conf"}
 			}
 			running := source.Running()
-			d := classify(valueChanges(running.Values, want, spec), running, files[0], dropIns)
+			d := classify(valueChanges(running.Values, want, spec), running, files[0], additions{dropIns: dropIns})
 			add := func(remedy, attribute, from, to string) {
 				got = append(got, fmt.Sprintf("%s %s: %s → %s", remedy, attribute, from, to))
 			}
@@ -96,6 +99,66 @@ func TestDrift(t *testing.T) {
 				t.Errorf("the engine reports its key: %s", report)
 			}
 		})
+	}
+}
+
+// TestSources checks who must remove a difference, and which source is named.
+func TestSources(t *testing.T) {
+	const (
+		own      = "/etc/holdfast/engine.json"
+		key      = "wal_failover.mode"
+		setting  = settings.MaxSyncDuration
+		variable = api.VariableSource + "LIMIT"
+	)
+	command := additions{dropIns: []string{"/1.conf", "/2.conf"}}
+	for name, tc := range map[string]struct {
+		attribute, source string
+		added             additions
+		want              string
+	}{
+		"the agent's file":        {key, own, command, "restart from " + own},
+		"a flag in the unit":      {key, "", additions{}, "restart from the command line"},
+		"a flag in a drop-in":     {key, "", command, "/2.conf: Remove /1.conf and /2.conf, run systemctl daemon-reload"},
+		"the default of a key":    {key, variable, command, "restart from the variable LIMIT"},
+		"a variable that is gone": {setting, variable, additions{}, "restart from the variable LIMIT"},
+		"a variable of a wrapper": {setting, variable, command, "/2.conf: Remove /1.conf and /2.conf, run systemctl daemon-reload"},
+		"a variable in a file": {setting, variable, additions{variables: map[string][]string{"LIMIT": {"/env"}}},
+			"/env: Remove the variable LIMIT from /env, run systemctl daemon-reload"},
+	} {
+		running := &api.RunningConfig{Files: []string{own}, Sources: map[string]string{tc.attribute: tc.source}}
+		d := classify([]agentapi.Change{{Attribute: tc.attribute, From: "1", To: "2", Restart: true}}, running, own, tc.added)
+		var got []string
+		for _, c := range d.restart {
+			got = append(got, "restart from "+c.Source)
+		}
+		for _, o := range d.overridden {
+			got = append(got, o.File+": "+o.remedy)
+		}
+		if diff := cmp.Diff([]string{tc.want}, got); diff != "" {
+			t.Errorf("%s: %s", name, diff)
+		}
+	}
+}
+
+// An engine that is a child process inherits the agent's environment.
+func TestVariableOfTheAgent(t *testing.T) {
+	a, spec := newAgent(Options{Dir: t.TempDir()}), machineSpec()
+	spec.WALFailover.Mode = options.Disabled
+	values, err := a.engineValues(spec)
+	if err != nil {
+		t.Fatal(err)
+	}
+	values[settings.MaxSyncDuration] = "5s"
+	running := &api.RunningConfig{Files: []string{filepath.Join(a.opts.Dir, nodedir.EngineFile)}, Values: values,
+		Sources: map[string]string{settings.MaxSyncDuration: api.VariableSource + settings.MaxSyncVariable}}
+	t.Setenv(settings.MaxSyncVariable, "5s")
+	want := []agentapi.Override{{Attribute: settings.MaxSyncDuration, Actual: "5s", Wanted: "20s", File: agentEnvironment}}
+	if diff := cmp.Diff(want, a.drift(running, spec).overrides()); diff != "" {
+		t.Error(diff)
+	}
+	t.Setenv(settings.MaxSyncVariable, "")
+	if d := a.drift(running, spec); len(d.restart) != 1 || len(d.overridden) != 0 {
+		t.Errorf("once the agent lacks the variable: %+v", d)
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/status"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
 // reportInterval lets a few reports fail before the engine forgets the findings.
@@ -20,7 +21,6 @@ const reportInterval = api.HostFindingsTTL / 4
 // keepReporting hands the agent's findings to the engine until ctx is done. Only engines are scraped, so they fire no alert otherwise.
 func (a *Agent) keepReporting(ctx context.Context) {
 	var previous []agentapi.Problem
-	warned := false
 	for {
 		var changed <-chan struct{}
 		if len(previous) > 0 { // a convergence may have resolved them
@@ -38,16 +38,48 @@ func (a *Agent) keepReporting(ctx context.Context) {
 		}
 		st, _ := a.observeHost(ctx)
 		if st.Engine.State == agentapi.EngineRunning {
-			found := reportable(st.Problems, previous)
-			err := status.Report(ctx, st.Engine.HTTPAddress, a.knownToken(ctx).StatusKey(), found, engineQueryTimeout)
-			lost := err != nil && len(found) > 0
-			if lost && !warned {
-				a.log.Warn("the engine does not accept the agent's findings, so they fire no alert", "error", err)
-			}
-			warned = lost
+			a.report(ctx, st.Engine, reportable(st.Problems, previous))
 		}
 		previous = slices.DeleteFunc(st.Problems, isAdvice)
 	}
+}
+
+// undelivered is why the engine with a process ID has not accepted the last findings. It is zero if nothing was lost.
+type undelivered struct {
+	pid     int
+	problem agentapi.Problem
+}
+
+// report hands findings to a running engine, and records whether any were lost.
+func (a *Agent) report(ctx context.Context, engine agentapi.Engine, found []api.Problem) {
+	var now undelivered
+	err := status.Report(ctx, engine.HTTPAddress, a.knownToken(ctx).StatusKey(), found, engineQueryTimeout)
+	if err != nil && len(found) > 0 {
+		now = undelivered{engine.PID, agentapi.Problem{Kind: string(health.Other), At: time.Now(), Beside: true,
+			What: "the engine does not accept the findings of its host agent, so they fire no alert", Why: err.Error(),
+			Next: "Check that the engine runs the agent's release, and that it reads its configuration from " + a.engineDir() + "."}}
+	}
+	a.mu.Lock()
+	before := a.mu.undelivered
+	if now.pid != 0 && now.pid == before.pid {
+		now.problem.At = before.problem.At
+	}
+	a.mu.undelivered = now
+	a.mu.Unlock()
+	if now.pid != 0 && now.pid != before.pid {
+		a.log.Warn(now.problem.What, "error", err)
+	}
+}
+
+// deliveryProblems returns a problem if the engine has not accepted the last findings. It is not itself a finding to hand over,
+// because it would then outlast them.
+func (a *Agent) deliveryProblems(engine agentapi.Engine) []agentapi.Problem {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if engine.PID == 0 || engine.PID != a.mu.undelivered.pid {
+		return nil
+	}
+	return []agentapi.Problem{a.mu.undelivered.problem}
 }
 
 // isAdvice reports whether a problem is only a recommendation, which is no reason for an alert.

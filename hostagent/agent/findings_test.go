@@ -4,10 +4,13 @@
 package agent
 
 import (
+	"net/http"
+	"net/http/httptest"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+	"github.com/hashicorp/go-hclog"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -38,5 +41,25 @@ func TestReportable(t *testing.T) {
 		if diff := cmp.Diff([][]api.Problem{tc.first, tc.second}, got, cmpopts.EquateEmpty()); diff != "" {
 			t.Errorf("%s: %s", name, diff)
 		}
+	}
+}
+
+// Findings that an engine refuses are a problem for as long as that engine runs and there are any.
+func TestRefusedFindingsAreAProblem(t *testing.T) {
+	refuses := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, "Permission denied", http.StatusForbidden) }))
+	defer refuses.Close()
+	a := newAgent(Options{Dir: t.TempDir(), Logger: hclog.NewNullLogger()})
+	engine := agentapi.Engine{PID: 7, HTTPAddress: refuses.Listener.Addr().String()}
+
+	a.report(t.Context(), engine, []api.Problem{{What: "short"}})
+	if got := a.deliveryProblems(engine); len(got) != 1 || isAdvice(got[0]) {
+		t.Errorf("after a refusal: %+v", got)
+	}
+	if got := a.deliveryProblems(agentapi.Engine{PID: 8}); got != nil {
+		t.Errorf("of the next engine: %+v", got)
+	}
+	a.report(t.Context(), engine, nil)
+	if got := a.deliveryProblems(engine); got != nil {
+		t.Errorf("without findings: %+v", got)
 	}
 }

@@ -32,7 +32,7 @@ func (a *Agent) Status(ctx context.Context) agentapi.Status {
 // observe returns the status, and whether a data or side disk did not respond.
 func (a *Agent) observe(ctx context.Context) (_ agentapi.Status, stalled bool) {
 	st, hung := a.observeHost(ctx)
-	st.Problems = append(st.Problems, slices.Concat(engineProblems(st.Engine), hung)...)
+	st.Problems = append(st.Problems, slices.Concat(engineProblems(st.Engine), hung, a.deliveryProblems(st.Engine))...)
 	if st.Engine.State == agentapi.EngineRunning && st.Spec.IsClient() {
 		var err error
 		st.Engine.Leader, err = status.Leader(ctx, st.Engine.HTTPAddress, engineQueryTimeout)
@@ -173,7 +173,7 @@ func (a *Agent) engine(ctx context.Context, spec *agentapi.Spec, hash string) (a
 		problems = append(problems, problemOf("the engine was killed but has not exited", supervise.ErrHeld, "Check the node's disks. No other engine starts until it exits."))
 	}
 	d := a.drift(run.config, spec)
-	e.RestartRequired, e.Overridden = a.restartRequired(run, d, spec, hash, e.Version), d.overridden
+	e.RestartRequired, e.Overridden = a.restartRequired(run, d, spec, hash, e.Version), d.overrides()
 	return e, slices.Concat(problems, d.problems(), a.otherProgram.problems())
 }
 

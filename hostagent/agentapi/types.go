@@ -219,6 +219,8 @@ type Change struct {
 	From      string `json:"from"`
 	To        string `json:"to"`
 	Restart   bool   `json:"restart"` // the change requires an engine restart
+	// Source is where a running engine got From: a file, its command line or a variable. It is empty between two specs.
+	Source string `json:"source,omitempty"`
 }
 
 // SpecResult is the response to PUT /v1/spec, including dry runs.
@@ -381,7 +383,7 @@ type Engine struct {
 	LastExit string `json:"last_exit,omitempty"`
 	// RestartRequired lists the differences between the process's configuration and the current one.
 	RestartRequired []Change `json:"restart_required,omitempty"`
-	// Overridden lists the differences that a restart would not remove, because a systemd drop-in causes them.
+	// Overridden lists the differences that a restart would not remove, because a systemd drop-in or the environment causes them.
 	Overridden  []Override `json:"overridden,omitempty"`
 	HTTPAddress string     `json:"http_address,omitempty"`
 	// Leader is set only on a client node. It is the address of the leader, or empty while no leader is reachable.
@@ -395,7 +397,7 @@ type Override struct {
 	Attribute string `json:"attribute" tfsdk:"attribute"`
 	Actual    string `json:"actual" tfsdk:"actual"`
 	Wanted    string `json:"wanted" tfsdk:"wanted"`
-	// File sets the value: a configuration file, or the drop-in itself.
+	// File sets the value: a configuration file, the drop-in itself, or the place of an environment variable.
 	File string `json:"file" tfsdk:"file"`
 }
 

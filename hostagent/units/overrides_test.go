@@ -4,6 +4,7 @@
 package units
 
 import (
+	"context"
 	"os"
 	"testing"
 	"testing/fstest"
@@ -23,5 +24,34 @@ func TestEngineOverrides(t *testing.T) {
 	}
 	if diff := cmp.Diff([]string{root + "/" + dir + "command.conf"}, EngineOverrides(root)); diff != "" {
 		t.Error(diff)
+	}
+}
+
+// managerWith is a system whose manager has an environment.
+type managerWith struct {
+	System
+
+	environment string
+}
+
+func (m managerWith) Run(context.Context, ...string) (string, error) { return m.environment, nil }
+
+func TestEngineVariable(t *testing.T) {
+	const dir = "etc/systemd/system/" + EngineUnit + ".d/"
+	root := t.TempDir()
+	if err := os.CopyFS(root, fstest.MapFS{
+		"run/systemd/system/service.d/1.conf": {Data: []byte("[Service]\nEnvironment=A=1 \"LIMIT=5s\"\n")},
+		dir + "2.conf":                        {Data: []byte("[Service]\nEnvironment=LIMIT=5s\n")},
+		dir + "3.conf":                        {Data: []byte("[Service]\n# Environment=LIMIT=5s\nEnvironment=OTHER_LIMIT=5s LIMITS=1\nEnvironmentFile=-/etc/default/h*\n")},
+		"etc/default/holdfast":                {Data: []byte("A=1\nLIMIT=5s\n")},
+		"etc/default/hwclock":                 {Data: []byte("#LIMIT=5s\n")},
+	}); err != nil {
+		t.Fatal(err)
+	}
+	files := []string{root + "/run/systemd/system/service.d/1.conf", root + "/" + dir + "2.conf", root + "/etc/default/holdfast"}
+	for environment, want := range map[string][]string{"PATH=/bin\n": files, "PATH=/bin\nLIMIT=5s\n": append([]string{ManagerEnvironment}, files...)} {
+		if diff := cmp.Diff(want, EngineVariable(t.Context(), managerWith{environment: environment}, root, "LIMIT")); diff != "" {
+			t.Error(diff)
+		}
 	}
 }

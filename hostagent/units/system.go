@@ -12,7 +12,6 @@ import (
 	"os/exec"
 	"os/user"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
@@ -240,20 +239,3 @@ func parseVersion(out string) (int, error) {
 
 // EngineLogDir holds the engine's log files.
 const EngineLogDir = logDir
-
-var execStartRE = regexp.MustCompile(`(?m)^\s*ExecStart\s*=`)
-
-// EngineOverrides returns the drop-ins that replace the engine's command line, on the machine whose file system is at
-// root. The agent never writes or removes them.
-func EngineOverrides(root string) []string {
-	var found []string
-	for _, dir := range []string{unitDir, "/run/systemd/system", "/usr/local/lib/systemd/system", "/usr/lib/systemd/system"} {
-		paths, _ := filepath.Glob(filepath.Join(root, dir, EngineUnit+".d", "*.conf")) // the pattern is valid
-		for _, path := range paths {
-			if text, err := os.ReadFile(path); err == nil && execStartRE.Match(text) {
-				found = append(found, path)
-			}
-		}
-	}
-	return found
-}

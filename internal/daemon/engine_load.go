@@ -63,7 +63,7 @@ func defineEngine(defaults engineconfig.Defaults) func(*command.Env, *flag.FlagS
 				return err
 			}
 			defer func() { err = errors.Join(err, os.RemoveAll(l.devDir)) }() // it ignores an empty path
-			return runEngine(ctx, env, loadOwnerToken(l.input.Files), l.load)
+			return runEngine(ctx, env, loadOwnerToken(l.input.Files, l.input.Dirs), l.load)
 		}
 	}
 }
@@ -122,7 +122,7 @@ func (l *loader) complete(said *engineconfig.Source) (*engineconfig.Config, erro
 // completeWith is complete with another function for building the configuration.
 func (l *loader) completeWith(said *engineconfig.Source, build func(*engineconfig.File) (*engineconfig.Config, error)) (*engineconfig.Config, error) {
 	file := said.File
-	file.WALFailover = cmp.Or(file.WALFailover, l.env.Getenv("HOLDFAST_WAL_FAILOVER"))
+	said.DefaultFailover(l.env.Getenv(engineconfig.FailoverVariable))
 	file.ConvertLog = file.ConvertLog || l.convert
 	file.LogConfigFile = cmp.Or(l.logFile, file.LogConfigFile)
 	file.DataDir = cmp.Or(file.DataDir, l.devDir)

@@ -96,19 +96,15 @@ func serversOf(c *engineconfig.Config) (all []node.Server) {
 	return all
 }
 
-// maxSyncVariable sets the default of storage.max_sync_duration. It is CockroachDB's environment variable with
-// Holdfast's prefix.
-const maxSyncVariable = "HOLDFAST_ENGINE_MAX_SYNC_DURATION_DEFAULT"
-
 func maxSyncDefault(env *command.Env) (time.Duration, error) {
-	v := env.Getenv(maxSyncVariable)
+	v := env.Getenv(settings.MaxSyncVariable)
 	if v == "" {
 		return 0, nil
 	}
 	d, err := kv.ParseSetting(settings.MaxSyncDuration, v)
 	if err != nil {
-		return 0, &problem.Cause{What: "an environment variable is invalid", Why: fmt.Sprintf("%s = %q: %v", maxSyncVariable, v, err),
-			Next: "Set it to a duration such as 40s, or unset it.", Field: maxSyncVariable}
+		return 0, &problem.Cause{What: "an environment variable is invalid", Why: fmt.Sprintf("%s = %q: %v", settings.MaxSyncVariable, v, err),
+			Next: "Set it to a duration such as 40s, or unset it.", Field: settings.MaxSyncVariable}
 	}
 	return d, nil
 }

@@ -34,14 +34,24 @@ const (
 	ownerWait = 200 * time.Millisecond
 )
 
-// loadOwnerToken reads the token file in the directory of the first configuration file. It returns nil if files is empty.
-func loadOwnerToken(files []string) *ownerToken {
-	if len(files) == 0 {
+// loadOwnerToken reads the first token file that is next to a configuration file, or in a configuration directory. A host agent
+// thus stays the owner if a drop-in rearranges the command line. Without such a file, it expects one next to the first
+// configuration file, and returns nil if files is empty.
+func loadOwnerToken(files, dirs []string) *ownerToken {
+	var places []string
+	for _, file := range files {
+		places = append(places, filepath.Dir(file))
+	}
+	for _, dir := range append(places, dirs...) {
+		t := &ownerToken{path: filepath.Join(dir, agentapi.EngineTokenFile)}
+		if t.load(); t.mu.secret != "" {
+			return t
+		}
+	}
+	if len(places) == 0 {
 		return nil
 	}
-	t := &ownerToken{path: filepath.Join(filepath.Dir(files[0]), agentapi.EngineTokenFile)}
-	t.load()
-	return t
+	return &ownerToken{path: filepath.Join(places[0], agentapi.EngineTokenFile)}
 }
 
 // mayBeOwner excludes ACL tokens, which are UUIDs. Every request with a token is checked, and must not wait for the boot disk.

@@ -18,7 +18,11 @@ func TestOwnerToken(t *testing.T) {
 	if err := os.WriteFile(path, []byte("FIRST\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	owner := loadOwnerToken([]string{filepath.Join(dir, "engine.json")})
+	own, other := filepath.Join(dir, "engine.json"), filepath.Join(t.TempDir(), "tuning.json")
+	if !loadOwnerToken([]string{other, own}, nil).is("FIRST") || !loadOwnerToken(nil, []string{dir}).is("FIRST") {
+		t.Error("the secret is not found with another command line")
+	}
+	owner := loadOwnerToken([]string{own}, nil)
 	if err := os.Remove(path); err != nil {
 		t.Fatal(err)
 	}

@@ -113,7 +113,7 @@ func (s *start) file() (*engineconfig.File, error) {
 	if len(s.stores) == 0 {
 		return nil, command.Usage("--store is required, for example --store=path=/data/1")
 	}
-	failover, err := absoluteFailover(cmp.Or(s.failover, s.env.Getenv("HOLDFAST_WAL_FAILOVER")))
+	failover, err := absoluteFailover(cmp.Or(s.failover, s.env.Getenv(engineconfig.FailoverVariable)))
 	if err != nil {
 		return nil, err
 	}

@@ -67,6 +67,19 @@ func (s *Source) record(name string) {
 	s.values = values
 }
 
+// FailoverVariable is the environment variable with the default of wal_failover.
+const FailoverVariable = "HOLDFAST_WAL_FAILOVER"
+
+// DefaultFailover sets wal_failover to the value of FailoverVariable, unless a source has set it.
+func (s *Source) DefaultFailover(value string) {
+	if s.File.WALFailover != "" || value == "" {
+		return
+	}
+	s.record("")
+	s.File.WALFailover = value
+	s.record(api.VariableSource + FailoverVariable)
+}
+
 // Running returns the report of an engine that runs with s.File. Call it before File.Config, which resolves templates.
 func (s *Source) Running() *api.RunningConfig {
 	s.record("") // the caller may have applied flags

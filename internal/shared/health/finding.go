@@ -165,7 +165,7 @@ var kinds = []kindInfo{
 	{ClientCertificate, 0, "A client's certificate is expiring or has expired", "has stopped seeing expiring certificates of clients"},
 	{Credential, 0, "A node's token or a credential of an auth method is expiring", "has stopped using the expiring credential"},
 	{Unenforced, 0, "A security setting is not enforced", "enforces its security settings now"},
-	{Overridden, 0, "A systemd drop-in overrides the configuration", "runs with its own configuration again"},
+	{Overridden, 0, "A systemd drop-in or the environment overrides the configuration", "runs with its own configuration again"},
 	{DuplicateServer, 0, "Two processes have run as one server", "has stopped seeing a second process of a server"},
 	{ClockSkew, 0, "The clocks of the servers differ", "has the same time as the other servers again"},
 	{DuplicateName, 0, "Two nodes have the same name", "has a unique name now"},

@@ -61,6 +61,9 @@ const (
 	StabilizationTime = "autopilot.server_stabilization_time"
 )
 
+// MaxSyncVariable is the Variable of MaxSyncDuration. It is CockroachDB's environment variable with Holdfast's prefix.
+const MaxSyncVariable = "HOLDFAST_ENGINE_MAX_SYNC_DURATION_DEFAULT"
+
 // Values of MaxSyncExit.
 const (
 	// ExitIfBlocked keeps a server running for as long as its side disk accepts its log, or the others cannot serve without it.
@@ -107,6 +110,8 @@ type Setting struct {
 	MinCount, MaxCount uint64
 	Choices            []string
 	Help               string
+	// Variable names the environment variable that replaces Default on one server, if there is one.
+	Variable string
 	// Level is the lowest partition level at which the setting may be set, or 0 for any. A level up to formatlevel.Floor
 	// matters only for the replay of old log entries.
 	Level uint64
@@ -286,8 +291,9 @@ var All = []Setting{
 		Level:   formatlevel.V8,
 	},
 	{
-		Name: MaxSyncDuration,
-		Kind: KindDuration,
+		Name:     MaxSyncDuration,
+		Variable: MaxSyncVariable,
+		Kind:     KindDuration,
 		Default: func(failover bool) string {
 			if failover {
 				return "40s" // leaves time for a failover attempt
