@@ -144,7 +144,7 @@ func (tf *workdir) repairableDrifts() []drift {
 			tf.kill(tf.status("b").Engine.PID)
 			tf.serves(time.Minute)
 		},
-		shows: []string{`node b: restart engine \(raft_logstore.wal.segment_size_mb: 8 → 64\)`},
+		shows: []string{`node b: restart engine \(raft_logstore.wal.segment_size_mb: 8 \(from \S+/engine.json\) → 64\)`},
 	}, {
 		name:     "one setting",
 		change:   func() { tf.setSetting(maxSync, new("250s")) },

@@ -149,7 +149,8 @@ func TestAccOptions(t *testing.T) {
 			},
 			Config: changed,
 			ConfigPlanChecks: before(
-				expectEffectiveChange("b", "restart_required", "[domain: edited → kv.internal raft_logstore.verification.interval: 5m → 60s]", "[]"),
+				expectEffectiveChange("b", "restart_required", fmt.Sprintf("[domain: edited (from %[1]s) → kv.internal raft_logstore.verification.interval: 5m (from %[1]s) → 60s]",
+					s.fileOf("b", "engine.json")), "[]"),
 				expectEffectiveChange("b", "raft_logstore", "5m", "60s", "verification", "interval"),
 				expectEffectiveChange("c", "pending", "[engine: reload the configuration (log.level: debug → error)]", "[]"),
 				expectEffectiveChange("c", "restart_required", "[]", "[]"),

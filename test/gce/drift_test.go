@@ -23,7 +23,7 @@ resource "holdfast_cluster" "this" {
 `
 
 // TestMachineDrift changes a machine and a firewall rule by hand. The plan shows each change, and the apply does what the plan
-// shows. TestAccDrift of internal/provider covers the changes that need no systemd.
+// shows. TestAccDrift of internal/provider covers the changes that need no systemd, and TestSettingsDrift covers drop-ins.
 func TestMachineDrift(t *testing.T) {
 	tier.Need(t, tier.Long)
 	c := newCloud(t, ofContainers)
@@ -32,10 +32,7 @@ func TestMachineDrift(t *testing.T) {
 	c.tf.File(t, "motd_override.tf", withMOTD)
 	c.tf.Apply(t)
 
-	const (
-		unit   = "/etc/systemd/system/holdfast-engine.service"
-		dropIn = unit + ".d/extra.conf"
-	)
+	const unit = "/etc/systemd/system/holdfast-engine.service"
 	onMachine := func(script string) func() {
 		return func() { c.output(t, "a", "sudo sh -ec '"+script+"'") }
 	}
@@ -43,7 +40,6 @@ func TestMachineDrift(t *testing.T) {
 		name   string
 		change func()
 		shows  []string
-		undo   func() // set if no apply repairs the change
 		unless string // a command that succeeds if the agent has repaired the change automatically
 	}{
 		{name: "a provisioned file is edited", change: onMachine("echo other >/etc/motd"), shows: []string{"node a: provision:", "motd"}},
@@ -72,12 +68,6 @@ func TestMachineDrift(t *testing.T) {
 			c.done(c.disks.SetLabels(t.Context(), &computepb.SetLabelsDiskRequest{Project: c.project, Zone: zone, Resource: disk.GetName(),
 				ZoneSetLabelsRequestResource: &computepb.ZoneSetLabelsRequest{LabelFingerprint: disk.LabelFingerprint, Labels: labels}}))
 		}, shows: []string{"label disk " + c.name + "-a-data-1", "label machine " + c.name + "-a"}},
-		{name: "a drop-in adds a configuration file",
-			change: onMachine(`echo "{\"raft_logstore\": {\"disable_log_cache\": true}}" >/etc/holdfast/extra.json; mkdir -p ` + unit + `.d; ` +
-				`printf "[Service]\nExecStart=\n%s -config-file /etc/holdfast/extra.json\n" "$(grep ^ExecStart= ` + unit + `)" >` + dropIn +
-				`; systemctl daemon-reload; systemctl restart holdfast-engine`),
-			shows: []string{"/etc/holdfast/extra.json overrides", "raft_logstore.disable_log_cache", dropIn},
-			undo:  onMachine("rm " + dropIn + "; systemctl daemon-reload")},
 	} {
 		tc.change()
 		_, out := c.tf.Run(t, "plan", "-input=false")
@@ -89,9 +79,6 @@ func TestMachineDrift(t *testing.T) {
 			if !strings.Contains(terraform.Unwrap(out), want) {
 				t.Errorf("%s: the plan lacks %q:\n%s", tc.name, want, out)
 			}
-		}
-		if tc.undo != nil {
-			tc.undo()
 		}
 		c.tf.Apply(t)
 		c.tf.AwaitEmptyPlan(t)

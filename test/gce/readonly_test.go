@@ -68,6 +68,7 @@ const appAccessor = "acce5502-0000-4000-8000-000000000001"
 // The exit codes of examples/drift-check/check.sh.
 const (
 	noDrift     = 0
+	failedCheck = 1
 	drifted     = 2
 	notObserved = 3
 )

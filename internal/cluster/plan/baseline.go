@@ -71,6 +71,10 @@ type NodeBaseline struct {
 	// running engine's configuration to the agent's spec.
 	Drift           []agentapi.Change `json:"drift,omitempty"`
 	RestartRequired []agentapi.Change `json:"restart_required,omitempty"`
+	// Overrides describe the values of the running engine that only the user can repair. ForcedBackend is the backend that
+	// one of them selects.
+	Overrides     []string `json:"overrides,omitempty"`
+	ForcedBackend string   `json:"forced_backend,omitempty"`
 	// Pending is what an apply would do on the host even if the configuration stays the same.
 	Pending Operations `json:"pending,omitempty"`
 }
@@ -144,6 +148,7 @@ func (b Baseline) node(n observe.Node, want *agentapi.Spec, pending agentapi.Pen
 	is := NodeBaseline{Responds: true, Running: EngineHasProcess(st.Engine.State), Version: st.Agent.Version, Binary: st.Agent.SHA256,
 		Backend: BackendOnDisk(st), NoSpec: st.Spec == nil, RestartRequired: st.Engine.RestartRequired}
 	is.OldEngine, is.OldData = runsOldEngine(st), hasOldData(st)
+	is.Overrides, is.ForcedBackend = overridesOf(st), ForcedBackend(st.Engine.Overridden)
 	is.Hung = st.Engine.State == observe.EngineUnresponsive
 	is.RotatingCA = st.PKI != nil && !st.PKI.External && len(st.PKI.CAs) > 1
 	for _, s := range st.Stores {
@@ -222,7 +227,7 @@ func compose(first, second []agentapi.Change) []agentapi.Change {
 		case all[i].From == c.To && c.To != agentapi.Hidden:
 			all = slices.Delete(all, i, i+1)
 		default:
-			c.From = all[i].From
+			c.From, c.Source = all[i].From, all[i].Source
 			all[i] = c
 		}
 	}

@@ -46,7 +46,7 @@ func (n NodeBaseline) restart(want spec.Cluster, name string, changes []agentapi
 		slices.ContainsFunc(n.Pending, func(o Operation) bool { return slices.Contains(o.Reasons, reasonUnit) }) {
 		add(reasonUnit, "its systemd unit changes")
 	}
-	if to := want.Nodes[name].LogStore.Backend; n.Backend != "" && n.Backend != to {
+	if to := want.Nodes[name].LogStore.Backend; n.Backend != "" && n.Backend != to && MayConvert(n.ForcedBackend, to) {
 		r.Log, r.Convert = n.Backend, to
 	}
 	return r

@@ -73,7 +73,7 @@ func Nodes(d spec.Cluster, nodes observe.Nodes) []Node {
 		node.StepUnfinished = len(UnfinishedSteps(n.Status)) > 0
 		if !node.Client {
 			node.ReadTime, node.Stalled, node.FailingBack = n.Status.ReadTime(), len(n.Stalled()) > 0, n.FailingBack()
-			node.log(d.Nodes[name].LogStore, n.Status.Engine.Stores)
+			node.log(d.Nodes[name].LogStore, ForcedBackend(n.Status.Engine.Overridden), n.Status.Engine.Stores)
 		}
 		for _, leader := range verdict.Leaders {
 			if leader == name {
@@ -86,13 +86,13 @@ func Nodes(d spec.Cluster, nodes observe.Nodes) []Node {
 }
 
 // log records what the engine reports about its logs, its problems and its health port.
-func (n *Node) log(want options.RaftLogStore, engine *api.NodeStores) {
+func (n *Node) log(want options.RaftLogStore, forcedBackend string, engine *api.NodeStores) {
 	if engine == nil {
 		return
 	}
 	n.Balancer = engine.LoadBalancer
 	for _, s := range engine.Stores {
-		if s.EffectiveBackend != "" && s.EffectiveBackend != want.Backend {
+		if s.EffectiveBackend != "" && s.EffectiveBackend != want.Backend && MayConvert(forcedBackend, want.Backend) {
 			n.Log, n.Convert = s.EffectiveBackend, want.Backend
 		}
 		if v := s.Verification; v != nil && v.LastReport == nil {

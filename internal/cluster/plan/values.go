@@ -22,7 +22,11 @@ func Changes(all []agentapi.Change) []string {
 			lines = append(lines, c.Attribute+" differs")
 			continue
 		}
-		lines = append(lines, c.Attribute+": "+shown(c.From)+" → "+shown(c.To))
+		from := shown(c.From)
+		if c.Source != "" {
+			from += " (from " + c.Source + ")"
+		}
+		lines = append(lines, c.Attribute+": "+from+" → "+shown(c.To))
 	}
 	return lines
 }

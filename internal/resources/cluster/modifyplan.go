@@ -175,6 +175,8 @@ func (r *Resource) planUpdate(ctx context.Context, c change, m, was *model.Clust
 		ds.Append(resp.Plan.Set(ctx, m)...)
 		private.Store(ctx, resp.Private, private.ApprovedKey, result.Operations, ds)
 		r.notifyPools(c.Update, result.Operations, seen)
+	} else {
+		ds.Append(r.env.Unchanged(*c.Recorded)...)
 	}
 	switch {
 	case c.Replanning, seen.Platform == nil: // no warning is shown, or the project does not respond

@@ -101,6 +101,9 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		}
 	}
 	v := r.afterApply(after, w, last, resp.Private, &resp.Diagnostics)
+	if p := (plan.Baseline{}).Next(w.ID, w.Want, v.seen).Overrides(); p != nil { // a restart may have activated one
+		resp.Diagnostics.Append(diags.Warning(*p))
+	}
 	if err == nil {
 		v.keepPlanned(w, &m)
 	}

@@ -9,6 +9,7 @@ import (
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	gcemodel "github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
@@ -43,6 +44,15 @@ func (e *Env) FailedRefresh(p problem.Error) diag.Diagnostic {
 		return NotObserved(p)
 	}
 	return diags.Warning(p)
+}
+
+// Unchanged returns the diagnostics of a plan that leaves a cluster or a pool as it is. A read-only plan fails if there is drift
+// nevertheless, because its exit code would deny that. A plan with changes does not, so that it can be saved for a repair.
+func (e *Env) Unchanged(b plan.Baseline) diag.Diagnostics {
+	if p := b.Overrides(); p != nil && e.ReadOnly {
+		return diag.Diagnostics{diags.Error(*p)}
+	}
+	return nil
 }
 
 // FailedRead returns the error of a data source that could not read its cluster.

@@ -189,6 +189,7 @@ func (r *Resource) planUpdate(ctx context.Context, u plan.Update, own spec.Clust
 		if lacking != nil { // an error would also stop a destroy
 			ds.Append(diags.Warning(*lacking))
 		}
+		ds.Append(r.env.Unchanged(*u.Recorded)...)
 		return
 	}
 	if refused := cmp.Or(u.Recorded.CheckEngines(u.Want.Location), lacking); refused != nil {

@@ -195,6 +195,9 @@ func Planned(d spec.Cluster, name string, now Node, want *agentapi.Spec) Node {
 	}
 	p.RaftLogStore = logOf(after.RaftLogStore)
 	p.RaftLogStore.Backend = d.Nodes[name].LogStore.Backend
+	if !plan.MayConvert(plan.ForcedBackend(now.Overridden), p.RaftLogStore.Backend) {
+		p.RaftLogStore.Backend = now.RaftLogStore.Backend
+	}
 	p.WALFailover.Mode = after.WALFailover.Mode
 	if want != nil {
 		p.WALFailover.Sides = after.Sides()
@@ -261,6 +264,10 @@ func setRunning(s *agentapi.Spec, attribute, value string) {
 	switch log := &s.RaftLogStore; attribute {
 	case "wal_failover.mode":
 		s.WALFailover.Mode = value
+	case "side_disk.path":
+		if value != "" && s.SideDisk != nil {
+			s.SideDisk = &agentapi.SideDisk{Path: value}
+		}
 	case "raft_logstore.backend":
 		log.Backend = value
 	case "raft_logstore.disable_log_cache":

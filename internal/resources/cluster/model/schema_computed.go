@@ -79,14 +79,14 @@ func effectiveAttributes() map[string]schema.Attribute {
 				"orders-b`, `local: its side disk is lost: creating a blank one`, or a changed unit, file or mount. Empty if there is no " +
 				"drift."},
 		"restart_required": schema.ListAttribute{ElementType: types.StringType, Computed: true,
-			MarkdownDescription: "Attributes that require an engine restart, with the running and the desired value: `domain: example → consul`."},
+			MarkdownDescription: "Attributes that require an engine restart, with the running and the desired value: `domain: example (from /etc/holdfast/engine.json) → consul`."},
 		"overridden": schema.ListNestedAttribute{Computed: true,
-			MarkdownDescription: "Attributes that a systemd drop-in overrides. An apply does not repair them, and the plan warns. Null if there are none.",
+			MarkdownDescription: "Attributes that a systemd drop-in or the environment overrides. An apply does not repair them, and a [drift check](../guides/drift.md#what-counts-as-drift) fails. Null if there are none.",
 			NestedObject: schema.NestedAttributeObject{Attributes: map[string]schema.Attribute{
 				"attribute": schema.StringAttribute{Computed: true, MarkdownDescription: "Path of the attribute."},
 				"actual":    schema.StringAttribute{Computed: true, MarkdownDescription: "Value that the engine runs with."},
 				"wanted":    schema.StringAttribute{Computed: true, MarkdownDescription: "Value in the node's spec."},
-				"file":      schema.StringAttribute{Computed: true, MarkdownDescription: "File on the machine that sets the value."},
+				"file":      schema.StringAttribute{Computed: true, MarkdownDescription: "File on the machine that sets the value, or the environment that has its variable."},
 			}}},
 	}
 }
