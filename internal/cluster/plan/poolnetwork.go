@@ -21,11 +21,14 @@ type Network struct {
 	Subnetworks       map[string]string `json:"subnetworks,omitempty"`
 	SSHVia            machines.Via      `json:"ssh_via,omitempty"`
 	UnmanagedFirewall bool              `json:"unmanaged_firewall,omitempty"`
+	// Labels are those that the cluster's configuration declares.
+	Labels map[string]string `json:"labels,omitempty"`
 }
 
 // NetworkOf returns the network of the servers' machines.
 func NetworkOf(servers machines.Cluster) *Network {
-	n := &Network{Name: servers.Network, Subnetworks: map[string]string{}, SSHVia: servers.SSHVia, UnmanagedFirewall: servers.UnmanagedFirewall}
+	n := &Network{Name: servers.Network, Subnetworks: map[string]string{}, SSHVia: servers.SSHVia, UnmanagedFirewall: servers.UnmanagedFirewall,
+		Labels: servers.Labels}
 	for _, name := range slices.Sorted(maps.Keys(servers.Nodes)) {
 		node := servers.Nodes[name]
 		n.Zones = append(n.Zones, node.Zone)
@@ -43,10 +46,10 @@ func (u Update) changesNetwork() bool {
 	if old == nil || want == nil {
 		return false
 	}
-	if u.Unknown.Any("gce.ssh_via", "gce.manage_firewall") {
+	if u.Unknown.Any("gce.ssh_via", "gce.manage_firewall", "gce.labels") {
 		return true
 	}
-	return old.SSHVia != want.SSHVia || old.UnmanagedFirewall != want.UnmanagedFirewall
+	return old.SSHVia != want.SSHVia || old.UnmanagedFirewall != want.UnmanagedFirewall || !maps.Equal(old.Labels, want.Labels)
 }
 
 // After returns n with the subnetworks that a pool has inherited before, because its machines cannot leave them. Either may be nil.
@@ -70,12 +73,16 @@ func (n *Network) leavesNoWayInto(d spec.Cluster) bool {
 }
 
 // complete returns the machines of the pool d, with the settings that it leaves to the cluster. n may be nil. A pool that names a
-// zone and a network for each node, as all in the states of 0.5.0 do, inherits nothing.
+// zone and a network for each node, as all in the states of 0.5.0 do, inherits only the labels.
 func (n *Network) complete(d spec.Cluster) (completed *machines.Cluster, inheritsNetwork bool) {
 	if n == nil || d.Cloud == nil {
 		return d.Cloud, false
 	}
 	pool := *d.Cloud
+	if len(n.Labels) > 0 {
+		pool.Labels = maps.Clone(n.Labels)
+		maps.Copy(pool.Labels, d.Cloud.Labels)
+	}
 	if len(pool.Zones) == 0 && len(d.Unplaced()) > 0 {
 		pool.Zones = n.Zones
 	}

@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/instances"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
@@ -49,8 +50,8 @@ func observeCluster(ctx context.Context, p platform.Platform, id string, d spec.
 		v.warnings = append(v.warnings, problem.From("The machines of the cluster could not be observed", err, ""))
 		v.failures = append(v.failures, fmt.Errorf("the machines: %w", err))
 	}
-	places := withReserved(ctx, p, id, d, machines)
-	v.endpoints, v.instances = d.Endpoints(places), instancesOf(d, places)
+	places := instances.WithReserved(ctx, p, id, d, machines)
+	v.endpoints, v.instances = d.Endpoints(places), instances.Of(d, places)
 	v.specs = d.NodeSpecs(id, machines)
 	v.seen.Machines = machines
 	var wg sync.WaitGroup

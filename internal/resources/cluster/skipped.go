@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/effective"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/instances"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 )
 
@@ -33,7 +34,7 @@ func (v *observation) keepPlanned(w *run.Apply, m *model.Cluster) {
 		if instance, ok := m.Instances.Elements()[name]; ok && !instance.IsUnknown() {
 			v.instances[name] = instance
 		} else if ok && v.instances[name] == nil {
-			v.instances[name] = types.ObjectNull(instanceType.AttrTypes)
+			v.instances[name] = types.ObjectNull(instances.Type.AttrTypes)
 		}
 	}
 	slices.Sort(v.ready)

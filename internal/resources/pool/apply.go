@@ -169,4 +169,5 @@ func (r *Resource) save(ctx context.Context, w *run.Pool, planned tfsdk.Plan, st
 		ds.Append(state.SetAttribute(ctx, path.Root("claim_time"), claim.Format(w.Want.Pool.Claim))...)
 	}
 	r.record(ctx, w, state, in, ds)
+	keepPlannedPlaces(ctx, planned, state, ds)
 }

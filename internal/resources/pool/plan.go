@@ -30,6 +30,9 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		return
 	}
 	r.plan(ctx, req, resp)
+	if !resp.Plan.Raw.IsNull() && !resp.Plan.Raw.Equal(req.State.Raw) {
+		planPlaces(ctx, req, resp)
+	}
 	if !resp.Diagnostics.HasError() {
 		r.env.EnterIntent(ctx, req, resp, poolIntent(model.PoolOf(req.State.Raw), model.PoolOf(req.Config.Raw)))
 	}
@@ -232,7 +235,7 @@ func planApply(ctx context.Context, ops plan.Operations, shown types.List, resp 
 
 func followNotice(upgrade plan.Build, renamed bool) problem.Error {
 	p := problem.Error{What: "The pool follows a change of its cluster",
-		Why:  "its nodes get the cluster's servers, CA and inherited network settings after the cluster has changed",
+		Why:  "its nodes get the cluster's servers, CA, labels and inherited network settings after the cluster has changed",
 		Next: "If the CA or all servers are replaced, the nodes cannot connect until then."}
 	if upgrade != (plan.Build{}) {
 		p.Why += ". They also get any new binary, and their engines then restart in batches"

@@ -143,7 +143,7 @@ func (r *Resource) servers(ctx context.Context, c config.Pool, last record) (run
 	if err != nil {
 		return recorded, err
 	}
-	network, _ := networkOf(ctx, servers) // it fails while a zone is down, and only a new pool without a network needs it
+	network, _ := networkOf(ctx, servers) // it fails while a zone is down, and only a new pool without a network cannot wait for it
 	servers.Network = network.After(last.Parent.Network)
 	return servers, nil
 }
@@ -219,5 +219,6 @@ func (r *Resource) record(ctx context.Context, w *run.Pool, state *tfsdk.State, 
 	ready := seen.Nodes.Health().Ready
 	unready := slices.DeleteFunc(w.Want.Names(), func(name string) bool { return slices.Contains(ready, name) })
 	ds.Append(state.SetAttribute(ctx, path.Root("unready_nodes"), model.NonNil(unready))...)
+	recordPlaces(ctx, w, seen, state, ds)
 	return seen
 }

@@ -4,6 +4,7 @@
 package model
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -74,6 +75,8 @@ func inheritedAttributes() map[string]schema.Attribute {
 		"project": optional("The cluster's project, which is also the default."),
 		"network": optional("The cluster's network. Without it, the pool also inherits the servers' subnetworks. " +
 			"Unless a node sets `subnetwork`, it then inherits `manage_firewall` too, and an `ssh_via` other than `external`."),
+		"labels": schema.MapAttribute{ElementType: types.StringType, Optional: true,
+			MarkdownDescription: "Labels of machines and disks, in addition to the cluster's `gce.labels`. For a key that both have, the pool's value applies. A change restarts nothing."},
 		"zones":        stringList("Zones across which nodes without a `zone` are spread. Changing the list does not move existing nodes. Default: those of the servers."),
 		"machine_type": optional("Default machine type of the nodes. A change stops the machines. Default `" + config.PoolMachineType + "`."),
 	}
@@ -83,6 +86,8 @@ func inheritedAttributes() map[string]schema.Attribute {
 func poolAttributes() map[string]schema.Attribute {
 	replaces := []planmodifier.String{stringplanmodifier.RequiresReplace()}
 	node := pick(nodeAttributes(), "address cluster_address port user host_keys instance_id zone subnetwork machine_type image reboot_trigger recreate_trigger")
+	machines := instancesAttribute()
+	machines.MarkdownDescription += " An element is null while its node has no machine."
 	return map[string]schema.Attribute{
 		"name": schema.StringAttribute{Required: true, PlanModifiers: replaces,
 			MarkdownDescription: "Name of the pool, unique in its cluster. Its nodes have `NAME@CLUSTER_ID` as the node metadata `" + platform.PoolKey + "`. A change replaces the pool and its nodes."},
@@ -104,6 +109,9 @@ func poolAttributes() map[string]schema.Attribute {
 			MarkdownDescription: "When this resource created, adopted or imported the pool. It neither changes nor deletes a pool that another resource has claimed later."},
 		"unready_nodes": schema.ListAttribute{ElementType: types.StringType, Computed: true,
 			MarkdownDescription: "Names of the nodes whose engine does not run or reaches no leader, sorted. It is null after a failed creation."},
+		"node_addresses": schema.MapAttribute{ElementType: types.StringType, Computed: true,
+			MarkdownDescription: "IP address of each node, by name, for DNS records and firewall rules. It is null while the node has no machine."},
+		"instances": machines,
 		"planned_operations": schema.ListAttribute{ElementType: types.StringType, Computed: true,
 			MarkdownDescription: "The steps of the planned apply, each with its nodes."},
 	}
@@ -168,6 +176,23 @@ func KnownPool(given, state tftypes.Value) config.Pool {
 	})
 	p.Nodes = c.Nodes
 	return p
+}
+
+// StayingNodes reports for each node of a pool's state whether the configuration certainly leaves it at its address.
+func StayingNodes(given, state tftypes.Value) map[string]bool {
+	is, was := config.NewPool(), PoolOf(state)
+	unknown := spec.Unknown(decodeKnown(given, &is).Unknown)
+	place := func(p config.Pool, name string) []any {
+		n := p.Nodes[name]
+		return []any{p.ClusterID, p.Name, cmp.Or(p.GCE, &config.GCE{}).Network, n.Address, n.ClusterAddress, n.Zone, n.Subnetwork}
+	}
+	stay := map[string]bool{}
+	for name := range was.Nodes {
+		node := "nodes." + name + "."
+		open := unknown.Any("gce.network", node+"address", node+"cluster_address", node+"zone", node+"subnetwork")
+		stay[name] = !open && reflect.DeepEqual(place(is, name), place(was, name))
+	}
+	return stay
 }
 
 // ValidatePool is Validate for a pool.
