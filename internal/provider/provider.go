@@ -93,7 +93,9 @@ type model struct {
 	GCE    types.Object `tfsdk:"gce"`
 	API    types.Object `tfsdk:"api"`
 
-	ReadOnly types.Bool `tfsdk:"read_only"`
+	Location  types.String `tfsdk:"location"`
+	ClusterID types.String `tfsdk:"cluster_id"`
+	ReadOnly  types.Bool   `tfsdk:"read_only"`
 }
 
 func (p *holdfast) Metadata(_ context.Context, _ provider.MetadataRequest, resp *provider.MetadataResponse) {
@@ -113,7 +115,9 @@ func (p *holdfast) Schema(_ context.Context, _ provider.SchemaRequest, resp *pro
 			"gce": gceAttribute(),
 			"api": apiAttribute(),
 
-			"read_only": readOnlyAttribute(),
+			"location":   locationAttribute(),
+			"cluster_id": clusterIDAttribute(),
+			"read_only":  readOnlyAttribute(),
 		},
 	}
 }
@@ -143,6 +147,7 @@ func (p *holdfast) Configure(ctx context.Context, req provider.ConfigureRequest,
 	}
 	e.SSH = p.opener(a, &e.HostKeys, unknown)
 	e.API, e.APIUnknown = apiConfig(ctx, m.API, &resp.Diagnostics)
+	e.Default.ClusterRef = env.ClusterRef{Location: m.Location, ID: m.ClusterID}
 	p.env.Store(e)
 	resp.ResourceData, resp.DataSourceData, resp.EphemeralResourceData = e, e, e
 }

@@ -20,6 +20,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6/tf6server"
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider/defaultcluster"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/provider/strict"
 )
 
@@ -57,7 +58,11 @@ func quietSDK() error {
 
 // New returns the protocol server for p, with typed schemas. Terraform talks to it through package strict.
 func New(p provider.Provider) tfprotov6.ProviderServer {
-	return &server{ProviderServer: providerserver.NewProtocol6(p)(), provider: p, schemas: schemasOf(p)}
+	served := providerserver.NewProtocol6(p)()
+	if withDefault, ok := p.(defaultcluster.Provider); ok {
+		served = defaultcluster.New(served, withDefault)
+	}
+	return &server{ProviderServer: served, provider: p, schemas: schemasOf(p)}
 }
 
 type server struct {

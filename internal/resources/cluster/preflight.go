@@ -39,6 +39,9 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 		resp.Diagnostics.Append(diags.Error(plan.Protected(m.Name.ValueString())))
 	}
 	tainted := !replaces && r.checkTainted(ctx, &m, &resp.Diagnostics)
+	if at, known := m.DesiredLocation(ctx, &resp.Diagnostics); known {
+		r.env.Default.Expect(at, replaces || tainted)
+	}
 	if (replaces || tainted) && m.BinaryVersion.IsUnknown() {
 		resp.Diagnostics.Append(diags.Error(plan.UnknownPin("the cluster is destroyed")))
 	}

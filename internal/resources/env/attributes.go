@@ -33,13 +33,13 @@ const (
 	TargetText    = "Location of the cluster: `holdfast_cluster.NAME.location`. Conflicts with `endpoints`."
 	IDText        = "UUID that the cluster must have: `holdfast_cluster.NAME.id`. The reference makes Terraform create the cluster first, and any other cluster is rejected."
 	EndpointsText = "URLs of the nodes' HTTP APIs, keyed by any name: `holdfast_cluster.NAME.endpoints`. Requests use the certificate and token of the provider's `api`, " +
-		"and need no SSH. If a node does not respond, the next one is tried. Without `endpoints` and `location`, the provider's `api.endpoints` are used."
+		"and need no SSH. If a node does not respond, the next one is tried. Without `endpoints` and `location`, the provider's `location` or `api.endpoints` are used."
 )
 
 // LocalAttribute returns the schema of a data source's "local" attribute.
 func LocalAttribute() schema.Attribute {
 	return schema.SingleNestedAttribute{
-		Optional: true, MarkdownDescription: LocalText + " Exactly one of `local` and `location`.",
+		Optional: true, MarkdownDescription: LocalText + " Conflicts with `location`.",
 		Attributes: map[string]schema.Attribute{
 			"directory": schema.StringAttribute{Required: true, MarkdownDescription: DirectoryText},
 		},

@@ -112,4 +112,7 @@ func (l *lookup) close() {
 }
 
 // ForgetClusters makes the next request for each cluster find it again. A resource calls it after it has changed machines.
-func (e *Env) ForgetClusters() { e.connections.lookups.Clear() }
+func (e *Env) ForgetClusters() {
+	e.connections.lookups.Clear()
+	e.Default.forget()
+}

@@ -46,6 +46,7 @@ type Env struct {
 	// Its token also applies to requests through the agents, so it is set whenever it is known.
 	API        apiclient.Config
 	APIUnknown string
+	Default    DefaultCluster
 	Progress   *progress.Log
 	Adopted    Adoptions
 	Changes    ServerChanges

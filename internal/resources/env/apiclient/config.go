@@ -50,7 +50,7 @@ func (c Config) CheckEndpoints() error {
 	if len(c.Endpoints) > 0 || os.Getenv("HOLDFAST_HTTP_ADDR") != "" {
 		return nil
 	}
-	return &problem.Error{What: "No cluster is specified", Why: "neither local, location nor endpoints is set, and the provider has no api.endpoints",
+	return &problem.Error{What: "No cluster is specified", Why: "neither local, location nor endpoints is set, and the provider has neither location nor api.endpoints",
 		Next: "Set location = holdfast_cluster.NAME.location, or api.endpoints in the provider block, or HOLDFAST_HTTP_ADDR."}
 }
 
