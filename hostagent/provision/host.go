@@ -24,6 +24,10 @@ import (
 // Host provisions one host. Its directory, mode 0700, holds the record. Safe for
 // concurrent use, also by several processes: runs exclude each other.
 type Host struct {
+	// Output, if set before a run, receives each line that a step's commands print, without secrets. It is called from another
+	// goroutine, between the events of that step.
+	Output func(step, line string)
+
 	dir, node string
 	// attempt runs a step once. For a file step, it returns the state of the written file.
 	attempt func(ctx context.Context, s *Step, g runInputs) (*Disk, error)
@@ -37,6 +41,8 @@ type runInputs struct {
 	secrets, unknown []string
 	// lock is the run's lock file, which commands inherit (see Host.lock).
 	lock *os.File
+	// output is Host.Output.
+	output func(step, line string)
 }
 
 // NewHost returns the host of a node, which keeps its record in dir.
@@ -166,7 +172,7 @@ func (h *Host) run(ctx context.Context, steps []Step, report func(Event), resume
 	if report == nil {
 		report = func(Event) {}
 	}
-	r := &run{host: h, record: record, given: runInputs{key: key, lock: lock}, report: report}
+	r := &run{host: h, record: record, given: runInputs{key: key, lock: lock, output: h.Output}, report: report}
 	byName := map[string]*Step{}
 	for i := range steps {
 		byName[steps[i].Name] = &steps[i]

@@ -14,7 +14,7 @@ func parts(secrets []string) []string {
 	var all []string
 	for _, s := range secrets {
 		all = append(all, s, strings.TrimSpace(s))
-		if lines := strings.Split(s, "\n"); len(lines) > 1 {
+		if lines := strings.Split(strings.ReplaceAll(s, "\r", "\n"), "\n"); len(lines) > 1 {
 			for _, l := range lines {
 				if l = strings.TrimSpace(l); len(l) >= shortest {
 					all = append(all, l)

@@ -9,6 +9,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"os"
 	"os/exec"
@@ -54,8 +55,11 @@ func runShell(ctx context.Context, node string, s *Step, g runInputs) error {
 	if g.lock != nil {
 		cmd.ExtraFiles = append(cmd.ExtraFiles, g.lock)
 	}
-	cmd.Stdout, cmd.Stderr = out, out
-	cmd.WaitDelay = grace // for a pipe that a process outside the group keeps open
+	live := newLines(s.Name, g)
+	defer live.close()
+	cmd.Stdout = io.MultiWriter(out, live)
+	cmd.Stderr = cmd.Stdout // one pipe, which keeps their order
+	cmd.WaitDelay = grace   // for a pipe that a process outside the group keeps open
 	cmd.Dir = "/"
 	if sh.Dir != "" {
 		cmd.Dir = sh.Dir

@@ -45,9 +45,9 @@ type stepsFile struct {
 var imagePrepareCommand = command.Command{
 	Synopsis: "Run the provisioning steps of an image",
 	Usage:    "[-json] STEPS.json",
-	Help: `Runs the steps in order as root, and stops at the first failure. A second run resumes there:
-completed steps are recorded until the next boot. With -, the steps are read from standard input;
-use that for secrets.
+	Help: `Runs the steps in order as root, prints their output without secrets, and stops at the first failure.
+A second run resumes there: completed steps are recorded until the next boot. With -, the steps are
+read from standard input; use that for secrets.
 
   $ sudo holdfast image prepare steps.json
 
@@ -67,10 +67,15 @@ Example steps.json:
 				return err
 			}
 			tell := func(e provision.Event) { fmt.Fprintln(env.Stdout, eventLine(e)) }
+			host := provision.NewHost(imageRecord, "image")
+			host.Output = func(step, line string) { fmt.Fprintf(env.Stdout, "step %s | %s\n", step, printable.Text(line)) }
 			if *asJSON {
+				host.Output = func(step, line string) {
+					_ = printable.Encode(env.Stdout, event{Step: step, Event: "output", Line: line}, "")
+				}
 				tell = func(e provision.Event) { _ = printable.Encode(env.Stdout, eventOf(e), "") } // write errors are ignored, as with Fprintln above
 			}
-			_, err = provision.NewHost(imageRecord, "image").Run(ctx, steps, tell)
+			_, err = host.Run(ctx, steps, tell)
 			if errors.Is(err, provision.ErrBusy) {
 				return &problem.Cause{What: "the machine was not prepared", Why: err.Error(), Next: "Wait for it to finish."}
 			}
@@ -108,12 +113,13 @@ func renameStepsField(err error) error {
 	return &own
 }
 
-// event is the JSON form of a provision.Event.
+// event is the JSON form of a provision.Event, or of a line of output.
 type event struct {
 	Step    string `json:"step"`
 	Event   string `json:"event"`
 	Attempt int    `json:"attempt,omitempty"`
 	Error   string `json:"error,omitempty"`
+	Line    string `json:"line,omitempty"`
 }
 
 func eventOf(e provision.Event) event {
