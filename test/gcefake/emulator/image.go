@@ -4,6 +4,7 @@
 package emulator
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -61,7 +62,7 @@ func (s *Server) imageLocked(r ref) (*computepb.Image, error) {
 		switch {
 		case !isFamily && (i.GetName() == r.name || fmt.Sprint(i.GetId()) == r.name):
 			return i, nil
-		case isFamily && i.GetFamily() == family && i.GetDeprecated() == nil && i.GetStatus() == "READY":
+		case isFamily && i.GetFamily() == family && cmp.Or(i.GetDeprecated().GetState(), "ACTIVE") == "ACTIVE" && i.GetStatus() == "READY":
 			if found == nil || i.GetCreationTimestamp() >= found.GetCreationTimestamp() {
 				found = i
 			}
@@ -73,7 +74,7 @@ func (s *Server) imageLocked(r ref) (*computepb.Image, error) {
 	return found, nil
 }
 
-// sourceImageLocked returns the image that a field refers to. The image must be READY.
+// sourceImageLocked returns the image that a field refers to. The image must be READY, and at most deprecated.
 func (s *Server) sourceImageLocked(field, value string) (*computepb.Image, error) {
 	r, err := s.refField(field, value, "images")
 	if err != nil {
@@ -85,6 +86,9 @@ func (s *Server) sourceImageLocked(field, value string) (*computepb.Image, error
 	}
 	if i.GetStatus() != "READY" {
 		return nil, notReady(r.path())
+	}
+	if state := i.GetDeprecated().GetState(); state == "OBSOLETE" || state == "DELETED" {
+		return nil, invalid(field, value, "The resource '%s' is obsolete. New uses are not allowed.", r.path())
 	}
 	return i, nil
 }
@@ -148,6 +152,12 @@ func insertImage(s *Server, r *request) (answer, error) {
 	if err := s.useKey("resource.imageEncryptionKey", i.GetImageEncryptionKey(), ""); err != nil {
 		return nil, err
 	}
+	if len(i.GetStorageLocations()) == 0 {
+		i.StorageLocations = []string{multiRegionOf(source.regionName())}
+	}
+	if at := i.GetStorageLocations(); len(at) > 1 || !slices.Contains(append(s.regions(), "asia", "eu", "us"), at[0]) {
+		return nil, invalid("resource.storageLocations", strings.Join(at, ","), "Specify one region or multi-region.")
+	}
 	if _, taken := s.mu.images.find(self); taken {
 		return nil, exists(self.path())
 	}
@@ -172,6 +182,33 @@ func insertImage(s *Server, r *request) (answer, error) {
 		commit: func() { i.Status = new("READY") },
 		undo:   func() { s.mu.images.remove("global", i.GetName()) },
 	}), nil
+}
+
+// multiRegionOf returns the multi-region that is nearest to a region.
+func multiRegionOf(region string) string {
+	switch continent, _, _ := strings.Cut(region, "-"); continent {
+	case "europe", "me", "africa":
+		return "eu"
+	case "asia", "australia":
+		return "asia"
+	}
+	return "us"
+}
+
+// deprecateImage sets an image's deprecation status. An empty status clears it.
+func deprecateImage(s *Server, r *request) (answer, error) {
+	want := &computepb.DeprecationStatus{}
+	if err := r.decode(want); err != nil {
+		return nil, err
+	}
+	self, i, err := s.changeImageLocked(r)
+	if err != nil {
+		return nil, err
+	}
+	if want.State == nil {
+		want = nil
+	}
+	return s.beginLocked(r, work{verb: "deprecate", target: self, id: i.GetId(), commit: func() { i.Deprecated = want }}), nil
 }
 
 func deleteImage(s *Server, r *request) (answer, error) {

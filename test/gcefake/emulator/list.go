@@ -136,8 +136,12 @@ func (r *request) documentedQuery() url.Values {
 // unavailable zone fails the whole request, unless it accepts a partial list.
 func aggregated[T resource](s *Server, r *request, into proto.Message, t table[T]) (answer, error) {
 	var all []listed[T]
+	scopes := slices.Concat(zoneScopes(s), regionScopes(s))
+	if t.collection == s.mu.templates.collection {
+		scopes = append(regionScopes(s), "global")
+	}
 	out := map[string]bool{} // unavailable scopes
-	for _, key := range slices.Concat(zoneScopes(s), regionScopes(s)) {
+	for _, key := range scopes {
 		if out[key] = s.mu.out[strings.TrimPrefix(key, "zones/")] && t.zonal; out[key] {
 			if !r.acceptsPartialList() {
 				return nil, BackendError(http.StatusServiceUnavailable)
@@ -156,9 +160,9 @@ func aggregated[T resource](s *Server, r *request, into proto.Message, t table[T
 	}
 	m := into.ProtoReflect()
 	items := m.Mutable(m.Descriptor().Fields().ByName("items")).Map()
-	for _, scope := range slices.Concat(zoneScopes(s), regionScopes(s)) {
+	for _, scope := range scopes {
 		scoped := items.NewValue()
-		field := scoped.Message().Descriptor().Fields().ByName(protoreflect.Name(t.collection))
+		field := scoped.Message().Descriptor().Fields().ByJSONName(t.collection)
 		n := 0
 		for _, one := range shown {
 			if one.scope == scope {

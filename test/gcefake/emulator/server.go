@@ -43,6 +43,7 @@ type Server struct {
 		instances   table[*computepb.Instance]
 		addresses   table[*computepb.Address]
 		groups      table[*computepb.InstanceGroup]
+		templates   table[*computepb.InstanceTemplate]
 		members     map[uint64][]uint64 // instance IDs by group ID
 		public      []*computepb.Image  // of other projects
 		guests      map[uint64]*guest   // by instance id
@@ -83,6 +84,7 @@ func New(c Config) (*Server, error) {
 	s.mu.instances = newTable[*computepb.Instance]("instances")
 	s.mu.addresses = newTable[*computepb.Address]("addresses")
 	s.mu.groups, s.mu.members = newTable[*computepb.InstanceGroup]("instanceGroups"), map[uint64][]uint64{}
+	s.mu.templates = newTable[*computepb.InstanceTemplate]("instanceTemplates")
 	s.mu.guests = map[uint64]*guest{}
 	s.mu.exhausted = map[string]bool{}
 	s.mu.out = map[string]bool{}
