@@ -63,10 +63,26 @@ type clientPort struct {
 	err error
 }
 
-// choose moves a new client node to ports.serf_lan, unless that is disabled.
+// choose moves a new client node to ports.serf_lan, unless that is disabled. Any other node in front of a Consul agent leaves that
+// port alone: it would open it as soon as it is free, and so prevent the agent's next start.
 func (p *clientPort) choose(c *engineconfig.Config) {
+	switch only := p.isGossipPort(c); {
+	case c.Listeners.Gossip == "":
+	case only:
+		host, _, _ := net.SplitHostPort(c.Client.Advertise) // validated
+		_, port, _ := net.SplitHostPort(c.Listeners.Gossip) // likewise
+		c.Client.Advertise = net.JoinHostPort(host, port)
+		c.Ignored["ports.server"] = "this client node listens only on ports.serf_lan, unless that is -1"
+	case c.ConsulAgent.Running():
+		c.Listeners.Gossip = ""
+		c.Ignored["ports.serf_lan"] = "the port belongs to the agent in consul_agent"
+	}
+}
+
+// isGossipPort reports whether the node accepts other nodes only on ports.serf_lan.
+func (p *clientPort) isGossipPort(c *engineconfig.Config) bool {
 	if !mayUseGossipPort(c) {
-		return
+		return false
 	}
 	p.once.Do(func() {
 		recorded, recordErr := findFile(c.Client.Dir, gossipPortFile)
@@ -76,13 +92,7 @@ func (p *clientPort) choose(c *engineconfig.Config) {
 			p.err = fmt.Errorf("read which port this client node uses: %w", err)
 		}
 	})
-	if !p.gossip || c.Listeners.Gossip == "" {
-		return
-	}
-	host, _, _ := net.SplitHostPort(c.Client.Advertise) // validated
-	_, port, _ := net.SplitHostPort(c.Listeners.Gossip) // likewise
-	c.Client.Advertise = net.JoinHostPort(host, port)
-	c.Ignored["ports.server"] = "this client node listens only on ports.serf_lan, unless that is -1"
+	return p.gossip
 }
 
 // recordClientPort creates gossipPortFile and consulChecksFile in a new directory. It must return before the node writes anything else there.

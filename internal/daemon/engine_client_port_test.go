@@ -71,6 +71,21 @@ func TestClientNodeKeepsItsPort(t *testing.T) {
 	}
 }
 
+func TestGossipPortStaysWithTheAgent(t *testing.T) {
+	for agent, wantOpen := range map[string]bool{`http_address = "127.0.0.1:8500"`: false, "": true} {
+		l := newLoader(&command.Env{Getenv: func(string) string { return "" }}, flag.NewFlagSet("engine", flag.ContinueOnError), engineconfig.HoldfastDefaults)
+		l.input.Fragments = []string{fmt.Sprintf(`server = false node_name = "k" data_dir = %q retry_join = ["127.0.0.9"]
+			ports { http = 18500 serf_lan = 8301 } consul_agent { data_dir = %q %s }`, t.TempDir(), t.TempDir(), agent)}
+		c, err := l.load()
+		if err != nil {
+			t.Fatal(err)
+		}
+		if open := listenersOf(c).Gossip != ""; open != wantOpen {
+			t.Errorf("with %q, the node opens ports.serf_lan: %t", agent, open)
+		}
+	}
+}
+
 func TestUnreadableDirectoryDecidesNoPort(t *testing.T) {
 	for _, name := range []string{gossipPortFile, "members.json"} {
 		dir := t.TempDir()

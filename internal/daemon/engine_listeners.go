@@ -17,7 +17,8 @@ func listenersOf(c *engineconfig.Config) node.Listeners {
 	return node.Listeners{
 		HTTP: l.HTTP, HTTPS: l.HTTPS, DNS: l.DNS, Gossip: l.Gossip, Plaintext: l.Plaintext,
 		NoHTTP: c.HTTPAddress == "", NoHTTPS: c.TLS != nil && c.TLS.HTTPSAddress == "",
-		Socket: node.SocketPermissions{Mode: l.SocketMode, UID: l.SocketUID, GID: l.SocketGID},
+		Socket:    node.SocketPermissions{Mode: l.SocketMode, UID: l.SocketUID, GID: l.SocketGID},
+		Inherited: c.AgentRoutes(),
 	}
 }
 

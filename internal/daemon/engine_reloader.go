@@ -134,6 +134,10 @@ func reload(ctx context.Context, c *engineconfig.Config, n withWatches, sinks *l
 		refused = reloadServer(server, next, log)
 	}
 	refused = append(refused, reloadLocal(ctx, c, next, n, log))
+	if err := c.CheckAgentAddresses(next); err != nil {
+		log.Error("reload: the configuration is not ready for a restart", "error", err)
+		refused = append(refused, err)
+	}
 	if (c.Client == nil) != (next.Client == nil) {
 		log.Warn("reload: switching between server and client mode requires a restart")
 	}

@@ -39,9 +39,13 @@ It needs root and the program nft. Give it the configuration of the client node,
 consul_agent. The flags of holdfast engine are accepted, so add those of your service unit.
 
 The command waits until the node responds, and redirects the addresses in consul_agent to the
-node's own ports. A firewall on this machine sees those ports, and must admit them. It then closes
-the connections that still go to the agent, each while it is idle or waits in a blocking query.
-If a connection never pauses, the command names its process and exits with 1. It may be repeated.
+node's own ports. That includes what another rule forwards to them, such as port 53. A firewall on
+this machine must admit the node's ports for HTTP and HTTPS. The redirect needs the kernel's
+connection tracking, and the command warns before it turns that on.
+
+It then closes the connections that still go to the agent, each while it is idle or waits in a
+blocking query. If a connection never pauses, the command names its process and exits with 1. It
+may be repeated.
 
   $ sudo holdfast redirect -config-dir /etc/holdfast.d
   $ sudo holdfast redirect -config-dir /etc/holdfast.d -undo
@@ -53,9 +57,10 @@ A reboot removes the redirect. To restore it before Consul's agent starts, add t
   [Service]
   ExecStartPost=+-/usr/local/bin/holdfast redirect -config-dir /etc/holdfast.d
 
--undo returns the ports to the agent. It is refused from the switch on, while the agent runs,
-because Consul's data is then stale. After the move is finalized, stop the agent, run -undo,
-remove consul_agent and these lines, and restart the node on the usual ports.`
+Before the switch, -undo returns the ports to the agent. From the switch on, it is refused, because
+Consul's data is stale. Once the move is finalized and the agent has stopped, -undo makes the node
+open the agent's ports, and closes no connection. Then remove consul_agent and these lines, and
+reload the node.`
 
 // redirectFlags are the options of holdfast redirect, other than those of the engine.
 type redirectFlags struct {
@@ -66,6 +71,8 @@ type redirectFlags struct {
 // redirectReport is the output of -json.
 type redirectReport struct {
 	Redirected bool `json:"redirected"`
+	// Retired means that the node serves the agent's addresses itself.
+	Retired bool `json:"retired,omitempty"`
 	redirect.Plan
 	redirect.Result
 }
@@ -99,7 +106,7 @@ func defineRedirect(env *command.Env, flags *flag.FlagSet) command.Action {
 		if err != nil {
 			return err
 		}
-		report, err := f.run(ctx, c)
+		report, err := f.run(ctx, env, c)
 		if err != nil {
 			return err
 		}
@@ -126,28 +133,56 @@ func (l *loader) loadClient() (*engineconfig.Config, error) {
 	return c, nil
 }
 
-func (f redirectFlags) run(ctx context.Context, c *engineconfig.Config) (r redirectReport, err error) {
-	r.Redirected = !f.undo
-	r.Plan, err = redirect.NewPlan(c.ConsulAgent, c.OwnListeners())
-	if err != nil {
-		return r, err
-	}
-	if os.Geteuid() != 0 {
-		return r, command.Refuse("only root can redirect ports", "Run the command with sudo. In a systemd unit, start its line with +.")
-	}
+func (f redirectFlags) run(ctx context.Context, env *command.Env, c *engineconfig.Config) (redirectReport, error) {
+	plan, err := redirect.NewPlan(c.ConsulAgent, c.OwnListeners())
 	switch {
-	case !f.undo:
-		err = awaitNode(ctx, c, r.Plan, f.timeout)
-	case !f.allowStale:
-		err = r.CheckUndo(c.Client.Dir)
+	case err != nil:
+		return redirectReport{}, err
+	case os.Geteuid() != 0:
+		return redirectReport{}, command.Refuse("only root can redirect ports", "Run the command with sudo. In a systemd unit, start its line with +.")
+	case f.undo:
+		return f.remove(ctx, c.Client.Dir, plan)
 	}
-	if err != nil {
+	return f.apply(ctx, env, c, plan)
+}
+
+const trackingWarning = "The redirect turns on connection tracking for all traffic of this machine, and the kernel drops packets " +
+	"once it tracks more connections than the sysctl net.netfilter.nf_conntrack_max allows. On a busy machine, raise that limit."
+
+func (f redirectFlags) apply(ctx context.Context, env *command.Env, c *engineconfig.Config, plan redirect.Plan) (r redirectReport, err error) {
+	r.Plan = plan
+	r.Remaining = []redirect.Connection{}
+	r.Retired, err = redirect.Retired(c.Client.Dir)
+	if err != nil || r.Retired { // the node's unit may still run this command
 		return r, err
 	}
-	if f.undo {
-		r.Result, err = r.Undo(ctx, f.timeout)
+	if err := awaitNode(ctx, c, plan, f.timeout); err != nil {
+		return r, err
+	}
+	if !plan.Tracks(ctx) {
+		fmt.Fprintln(env.Stderr, "Warning:", trackingWarning)
+	}
+	r.Redirected = true
+	r.Result, err = plan.Apply(ctx, f.timeout)
+	return r, err
+}
+
+// remove ends the redirect. dir is the node's directory.
+func (f redirectFlags) remove(ctx context.Context, dir string, plan redirect.Plan) (r redirectReport, err error) {
+	r.Plan = plan
+	if !f.allowStale {
+		if err := plan.CheckUndo(dir); err != nil {
+			return r, err
+		}
+		r.Retired, err = plan.CanRetire(dir)
+		if err != nil {
+			return r, err
+		}
+	}
+	if r.Retired {
+		r.Result, err = plan.Retire(ctx, dir, f.timeout)
 	} else {
-		r.Result, err = r.Apply(ctx, f.timeout)
+		r.Result, err = plan.Undo(ctx, f.timeout)
 	}
 	return r, err
 }
@@ -213,7 +248,22 @@ func checkAddresses(a options.ConsulAgent, status *api.NodeStores) error {
 	return nil
 }
 
+func (r redirectReport) printRetired(env *command.Env) {
+	for _, route := range r.Routes {
+		fmt.Fprintf(env.Stdout, "The node serves %s at %s itself.\n", route.Protocol.Name(), route.Agent)
+	}
+	if len(r.Remaining) > 0 {
+		fmt.Fprintf(env.Stdout, "The nftables table %s stays until the next reboot, for %s. It redirects no new ones.\n",
+			r.Table, plural.Count(len(r.Remaining), "earlier connection"))
+	}
+	fmt.Fprintln(env.Stdout, "Next, remove consul_agent and the ports for the move from the node's configuration, and run holdfast reload.")
+}
+
 func (r redirectReport) print(env *command.Env) error {
+	if r.Retired {
+		r.printRetired(env)
+		return nil
+	}
 	for _, route := range r.Routes {
 		if r.Redirected {
 			fmt.Fprintf(env.Stdout, "%s at %s goes to the node at %s.\n", route.Protocol.Name(), route.Agent, route.Node)
@@ -237,9 +287,9 @@ func (r redirectReport) print(env *command.Env) error {
 	return table.Flush()
 }
 
-// incomplete returns an error if connections remain.
+// incomplete returns an error if connections remain on the wrong side.
 func (r redirectReport) incomplete() error {
-	if len(r.Remaining) == 0 {
+	if len(r.Remaining) == 0 || r.Retired {
 		return nil
 	}
 	side, why := "the node", "they did not pause for long enough to be closed safely"

@@ -4,10 +4,12 @@
 package engineconfig
 
 import (
+	"fmt"
 	"net"
 	"net/netip"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -36,6 +38,7 @@ func (f *File) consulAgent(c *Config) error {
 		c.ignore("consul_agent has no address", "consul_agent.token_file")
 		return nil
 	}
+	c.spareAgentFiles()
 	own := c.OwnListeners()
 	ports := agentapi.Ports{Server: c.Ports.Server, HTTP: portOf(own.HTTP), HTTPS: portOf(own.HTTPS), DNS: portOf(own.DNS)}
 	if e := agentapi.CheckConsulPorts(a, ports); e != nil {
@@ -48,6 +51,41 @@ func (f *File) consulAgent(c *Config) error {
 	}
 	if _, err := redirect.NewPlan(a, own); err != nil {
 		c.Warnings = append(c.Warnings, "holdfast redirect will fail: "+err.Error())
+	}
+	return nil
+}
+
+// spareAgentFiles ignores the paths that a copy of the agent's configuration shares with the agent. The node would overwrite,
+// rotate and delete those files. A path that names Holdfast was chosen for the node.
+func (c *Config) spareAgentFiles() {
+	for key, path := range map[string]*string{"pid_file": &c.PIDFile, "log_file": &c.LogFile} {
+		if *path != "" && !strings.Contains(strings.ToLower(*path), "holdfast") {
+			*path = ""
+			c.ignore(`the file may belong to the agent in consul_agent: give the node a path that contains "holdfast"`, key)
+		}
+	}
+}
+
+// AgentRoutes returns the addresses that are redirected from a Consul agent to the node, if any.
+func (c *Config) AgentRoutes() []redirect.Route {
+	if !c.ConsulAgent.Running() {
+		return nil
+	}
+	plan, _ := redirect.NewPlan(c.ConsulAgent, c.OwnListeners()) // nothing can be redirected then, which consulAgent has reported
+	return plan.Routes
+}
+
+// CheckAgentAddresses returns an error if next removes consul_agent, and does not listen on the agent's addresses. The node that
+// runs with c keeps serving them, so their clients would fail only at its next start.
+func (c *Config) CheckAgentAddresses(next *Config) error {
+	if next.ConsulAgent.Running() {
+		return nil
+	}
+	for _, r := range c.AgentRoutes() {
+		if !next.OwnListeners().Receive(r) {
+			return fmt.Errorf("after a restart, this node would not serve %s at %s, as Consul's agent did: set ports.%s = %d, and add %s to client_addr",
+				r.Protocol.Name(), r.Agent, r.Protocol, r.Agent.Port(), r.Agent.Addr())
+		}
 	}
 	return nil
 }

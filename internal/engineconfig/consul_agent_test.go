@@ -39,3 +39,44 @@ func TestConsulAgentMistakes(t *testing.T) {
 		}
 	}
 }
+
+const inFrontOfAgent = `ports { http = 18500 dns = 18600 }
+	consul_agent { data_dir = "/opt/consul" http_address = "127.0.0.1:8500" dns_address = "127.0.0.1:8600" }`
+
+func clientWith(t *testing.T, keys ...string) *Config {
+	t.Helper()
+	f, _ := decode(t, append([]string{`server = false retry_join = ["127.0.0.9"] data_dir = "/var/lib/holdfast"`}, keys...)...)
+	c, err := f.Config()
+	if err != nil {
+		t.Fatal(err)
+	}
+	return c
+}
+
+func TestFilesOfTheAgentAreSpared(t *testing.T) {
+	const copied, own = `pid_file = "/run/consul.pid" log_file = "/var/log/consul/"`, `pid_file = "/run/holdfast.pid" log_file = "/var/log/holdfast/"`
+	for _, tc := range []struct {
+		agent, files string
+		used         bool
+	}{{inFrontOfAgent, copied, false}, {inFrontOfAgent, own, true}, {`consul_agent { data_dir = "/opt/consul" }`, copied, true}} {
+		c := clientWith(t, tc.agent, tc.files)
+		if (c.PIDFile != "") != tc.used || (c.LogFile != "") != tc.used || (c.whyIgnored("pid_file") == "") != tc.used {
+			t.Errorf("%+v: got %q and %q", tc, c.PIDFile, c.LogFile)
+		}
+	}
+}
+
+func TestCheckAgentAddresses(t *testing.T) {
+	running := clientWith(t, inFrontOfAgent)
+	for next, want := range map[string]string{
+		inFrontOfAgent:         "",
+		`ports { dns = 8600 }`: "",
+		`node_name = "n"`:      "set ports.dns = 8600",
+		`ports { dns = 8600 } client_addr = "127.0.0.2"`: "HTTP at 127.0.0.1:8500",
+	} {
+		err := running.CheckAgentAddresses(clientWith(t, next))
+		if (err == nil) != (want == "") || err != nil && !strings.Contains(err.Error(), want) {
+			t.Errorf("%s: got %v, want %q", next, err, want)
+		}
+	}
+}

@@ -150,7 +150,7 @@ func TestBusyConnectionIsNamed(t *testing.T) {
 	}
 }
 
-// The sockets stay with the old side without forgetMisrouted.
+// A resolver keeps its socket, and with it the entry that a firewall has created in the connection tracking.
 func TestDNSSocketsFollow(t *testing.T) {
 	if !enter(t) {
 		return
@@ -180,6 +180,84 @@ func TestDNSSocketsFollow(t *testing.T) {
 	check("node")
 	complete(t, plan.Undo)
 	check("agent")
+}
+
+// The kernel translates a destination only once, so these clients stay with the agent without the chain admit. Without the rule that
+// forgets a client, the socket gets no answer from the node's own port.
+func TestForwardedPortsAreCarried(t *testing.T) {
+	if !enter(t) {
+		return
+	}
+	guest := addGuest(t)
+	run(t, `nft add table inet theirs ; add chain inet theirs out { type nat hook output priority -100 ; } ;
+		add chain inet theirs in { type nat hook prerouting priority -100 ; }`)
+	for _, rule := range []string{"udp dport 53 redirect to :8600", "tcp dport 53 redirect to :8600", "tcp dport 80 redirect to :8500"} {
+		run(t, "nft add rule inet theirs out "+rule+" ; add rule inet theirs in "+rule)
+	}
+	for name, prefix := range map[string]string{"agent": "0.0.0.0:", "node": "0.0.0.0:1"} {
+		serve(t, name, prefix+"8500")
+		serve(t, name, prefix+"8600")
+		serveUDP(t, name, prefix+"8600")
+	}
+	agent := options.ConsulAgent{HTTPAddress: "0.0.0.0:8500", DNSAddress: "0.0.0.0:8600"}
+	plan := newPlan(t, agent, redirect.Listeners{HTTP: addresses("0.0.0.0:18500"), DNS: addresses("0.0.0.0:18600")})
+	local := new(net.Dialer).DialContext
+	lasting := newClient(nil)
+	defer lasting.CloseIdleConnections()
+	check := func(want string) {
+		t.Helper()
+		for host, dial := range map[string]dialFunc{"127.0.0.1": local, "[::1]": local, "192.0.2.1": guest} {
+			reaches(t, dial, host+":80", want)
+			reaches(t, dial, host+":53", want)
+			resolver, err := dial(t.Context(), "udp", host+":53")
+			must(t, err)
+			if got := query(resolver); got != want {
+				t.Errorf("a query to %s:53 reaches %q, want %q", host, got, want)
+			}
+			must(t, resolver.Close())
+		}
+		if got, err := send(t.Context(), lasting, http.MethodPut, "http://127.0.0.1:80"); got != want {
+			t.Errorf("a lasting connection wrote to %q (%v), want %q", got, err, want)
+		}
+	}
+	check("agent")
+	complete(t, plan.Apply)
+	check("node")
+	if result := complete(t, plan.Apply); result.Closed != 0 {
+		t.Errorf("a repetition closed %d connections", result.Closed)
+	}
+	check("node")
+
+	for _, port := range []string{"53", "18600", "8600"} {
+		resolver, err := (&net.Dialer{LocalAddr: &net.UDPAddr{Port: 4000}}).Dial("udp4", "127.0.0.1:"+port)
+		must(t, err)
+		if got := query(resolver); got != "node" {
+			t.Errorf("a query from a reused port to port %s reaches %q", port, got)
+		}
+		must(t, resolver.Close())
+	}
+	complete(t, plan.Undo)
+	check("agent")
+}
+
+func TestLostDNSRouteIsABypass(t *testing.T) {
+	if !enter(t) {
+		return
+	}
+	for _, port := range []string{"8500", "8600"} {
+		serve(t, "agent", "127.0.0.1:"+port)
+		serve(t, "node", "127.0.0.1:1"+port)
+	}
+	complete(t, newPlan(t, usualAgent, usualNode).Apply)
+	agent, node := usualAgent, usualNode
+	agent.DNSAddress, node.DNS = "127.0.0.1:8600", addresses("127.0.0.1:18600")
+	if problem := redirect.Bypasses(t.Context(), agent); !strings.Contains(problem, "127.0.0.1:8600 is not redirected") {
+		t.Errorf("the problem is %q", problem)
+	}
+	complete(t, newPlan(t, agent, node).Apply)
+	if problem := redirect.Bypasses(t.Context(), agent); problem != "" {
+		t.Error(problem)
+	}
 }
 
 func TestAgentsAreIndependent(t *testing.T) {

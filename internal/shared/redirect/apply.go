@@ -9,6 +9,8 @@ import (
 	"net/netip"
 	"slices"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
 // Apply redirects the agent's ports, and then tries for the given time to close its direct connections. The node must be serving.
@@ -24,7 +26,7 @@ func (p Plan) Apply(ctx context.Context, limit time.Duration) (Result, error) {
 	if err := nft(ctx, p.ruleset()); err != nil {
 		return Result{}, err
 	}
-	return p.moveClients(ctx, limit, true, func(s socket) Protocol {
+	return drain(ctx, limit, func(s socket) Protocol {
 		if sources.Contains(s.remote.Addr()) {
 			return ""
 		}
@@ -32,46 +34,32 @@ func (p Plan) Apply(ctx context.Context, limit time.Duration) (Result, error) {
 	})
 }
 
+// answerTime is how long Undo keeps the table for the node's answers to the last DNS queries.
+const answerTime = time.Second
+
 // Undo sends new connections to the agent again, and then tries for the given time to close the redirected ones. It removes the
 // table once none remains. Until then the table stays, without routes, because they depend on it.
 func (p Plan) Undo(ctx context.Context, limit time.Duration) (Result, error) {
-	if err := nft(ctx, Plan{Table: p.Table}.ruleset()); err != nil {
+	if err := nft(ctx, p.withdrawal()); err != nil {
 		return Result{}, err
 	}
-	flows, err := listFlows(func(f flow) bool { return !f.udp && f.server != f.to && p.protocolAt(f.to) != "" })
+	if slices.ContainsFunc(p.Routes, func(r Route) bool { return r.Protocol == DNS }) && !retry.Sleep(ctx, answerTime) {
+		return Result{}, ctx.Err()
+	}
+	flows, err := listFlows(func(f flow) bool { return p.protocolAt(f.to) != "" || p.protocolAt(f.server) != "" })
 	if err != nil {
 		return Result{}, err
 	}
-	redirected := map[[2]netip.AddrPort]Protocol{}
+	redirected := map[connection]Protocol{}
 	for _, f := range flows {
-		redirected[[2]netip.AddrPort{f.server, f.client}] = p.protocolAt(f.to)
+		c, protocol := p.redirected(f)
+		redirected[c] = protocol
 	}
-	result, err := p.moveClients(ctx, limit, false, func(s socket) Protocol { return redirected[[2]netip.AddrPort{s.local, s.remote}] })
+	result, err := drain(ctx, limit, func(s socket) Protocol { return redirected[connection{s.local, s.remote}] })
 	if err != nil || len(result.Remaining) > 0 {
 		return result, err
 	}
 	return result, nft(ctx, p.removal())
-}
-
-// flowPasses bounds the passes over the flows. A response in flight can create a flow again after it was deleted.
-const flowPasses = 20
-
-// moveClients makes the existing clients follow the rules.
-func (p Plan) moveClients(ctx context.Context, limit time.Duration, redirected bool, protocolOf func(socket) Protocol) (Result, error) {
-	result, err := drain(ctx, limit, protocolOf)
-	if err != nil {
-		return result, err
-	}
-	for range flowPasses {
-		found, err := p.forgetMisrouted(redirected)
-		if err != nil || !found {
-			return result, err
-		}
-		if err := pause(ctx); err != nil {
-			return result, err
-		}
-	}
-	return result, nil
 }
 
 // protocolAt returns the protocol that the agent serves at an address, or the empty string.
@@ -85,9 +73,13 @@ func (p Plan) protocolAt(address netip.AddrPort) Protocol {
 }
 
 // agentListens reports whether a process listens on one of the agent's addresses.
-func (p Plan) agentListens() (bool, error) {
-	all, err := listSockets()
-	return slices.ContainsFunc(p.Routes, func(r Route) bool { return listens(all, r.Agent) }), err
+func (p Plan) agentListens(all []socket) bool {
+	return slices.ContainsFunc(p.Routes, func(r Route) bool { return listens(all, r.Agent) })
+}
+
+// nodeListens is like agentListens, for the node's addresses.
+func (p Plan) nodeListens(all []socket) bool {
+	return slices.ContainsFunc(p.Routes, func(r Route) bool { return listens(all, r.Node) })
 }
 
 // CheckNode returns an error unless a process listens on each of the node's addresses.
@@ -105,7 +97,17 @@ func (p Plan) CheckNode() error {
 }
 
 func listens(all []socket, address netip.AddrPort) bool {
-	return slices.ContainsFunc(all, func(s socket) bool { return s.listening && coversPort(s.local, address) })
+	_, found := listenerAt(all, address)
+	return found
+}
+
+// listenerAt returns the listener that receives what is sent to an address.
+func listenerAt(all []socket, address netip.AddrPort) (_ socket, found bool) {
+	i := slices.IndexFunc(all, func(s socket) bool { return s.listening && coversPort(s.local, address) })
+	if i < 0 {
+		return socket{}, false
+	}
+	return all[i], true
 }
 
 // checkAgent compares the routes with the listeners of a running agent. With fewer routes, some clients would stay with Consul.

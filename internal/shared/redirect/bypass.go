@@ -18,11 +18,11 @@ import (
 // probeTimeout limits a connection to a listener on this machine.
 const probeTimeout = 2 * time.Second
 
-// Bypasses returns why clients can reach the agent's HTTP or HTTPS address without passing the node, or the empty string. It
+// Bypasses returns why clients can reach one of the agent's addresses without passing the node, or the empty string. It
 // needs no privileges. The node must be listening, because it opens one connection to each address.
 func Bypasses(ctx context.Context, agent options.ConsulAgent) (problem string) {
 	agent = agent.Dialable()
-	for _, text := range []string{agent.HTTPAddress, agent.HTTPSAddress} {
+	for _, text := range []string{agent.HTTPAddress, agent.HTTPSAddress, agent.DNSAddress} {
 		if text == "" {
 			continue
 		}

@@ -4,69 +4,47 @@
 package redirect
 
 import (
+	"context"
 	"net"
 	"net/netip"
-	"slices"
 )
 
-// A flow is an entry of the kernel's connection tracking. It keeps the translation of its first packet.
+// A flow is a TCP connection in the kernel's connection tracking. It keeps the translation of its first packet.
 type flow struct {
-	udp bool
-	// from and to are the addresses of the first packet, and server is where it was delivered. client is from as the server
+	// from and to are the addresses of the first packet, and server is where NAT has sent it. client is from as the server
 	// sees it.
 	from, to, client, server netip.AddrPort
-	// key identifies the entry to the kernel.
-	key []byte
 }
 
-// A machine is a set of local addresses, in addition to loopback.
-type machine []netip.Addr
+// A connection is the server's end of one.
+type connection struct{ local, remote netip.AddrPort }
 
-func readMachine() (m machine, err error) {
-	all, err := net.InterfaceAddrs()
-	for _, a := range all {
-		if prefix, err := netip.ParsePrefix(a.String()); err == nil {
-			m = append(m, prefix.Addr())
+// redirected returns the node's end of a flow, if the table has sent it there, and its protocol. Otherwise that is empty.
+func (p Plan) redirected(f flow) (connection, Protocol) {
+	for _, r := range p.Routes {
+		switch {
+		case coversPort(r.Agent, f.server): // it is carried, unless it is older than the table
+			ip := r.Node.Addr()
+			if ip.IsUnspecified() {
+				ip = f.server.Addr()
+			}
+			return connection{netip.AddrPortFrom(ip, r.Node.Port()), f.client}, r.Protocol
+		case coversPort(r.Agent, f.to):
+			return connection{f.server, f.client}, r.Protocol
 		}
 	}
-	return m, err
+	return connection{}, ""
 }
 
-// receives reports whether a listener on this machine gets what is sent to an address.
-func (m machine) receives(listener, to netip.AddrPort) bool {
-	return coversPort(listener, to) && (to.Addr().IsLoopback() || slices.Contains(m, to.Addr()))
-}
-
-// misroutes reports whether a flow keeps a client's DNS queries from the side that should answer. A resolver that reuses its
-// socket would keep such a flow alive forever.
-func (m machine) misroutes(f flow, r Route, redirected bool) bool {
-	switch {
-	case !f.udp || r.Protocol != DNS || sources.Contains(f.from.Addr()) || sources.Contains(f.to.Addr()):
+// Tracks reports whether the kernel is known to track connections already. Otherwise Apply turns that on, for all traffic of
+// the network namespace. The node must be listening, because Tracks opens a connection to it.
+func (p Plan) Tracks(ctx context.Context) bool {
+	dialer := net.Dialer{Timeout: probeTimeout}
+	probe, err := dialer.DialContext(ctx, "tcp", p.Routes[0].Node.String())
+	if err != nil {
 		return false
-	case m.receives(r.Agent, f.to):
-		if redirected {
-			return !coversPort(r.Node, f.server)
-		}
-		return f.server != f.to
 	}
-	// A response of the agent has started the flow, so the client's queries count as its replies.
-	return redirected && m.receives(r.Agent, f.from)
-}
-
-// forgetMisrouted deletes the flows for which misroutes holds, and reports whether there were any.
-func (p Plan) forgetMisrouted(redirected bool) (bool, error) {
-	if !slices.ContainsFunc(p.Routes, func(r Route) bool { return r.Protocol == DNS }) {
-		return false, nil
-	}
-	m, err := readMachine()
-	if err != nil {
-		return false, err
-	}
-	flows, err := listFlows(func(f flow) bool {
-		return slices.ContainsFunc(p.Routes, func(r Route) bool { return m.misroutes(f, r, redirected) })
-	})
-	if err != nil {
-		return false, err
-	}
-	return len(flows) > 0, forgetFlows(flows)
+	defer probe.Close()
+	flows, err := listFlows(func(f flow) bool { return f.from.String() == probe.LocalAddr().String() })
+	return err == nil && len(flows) > 0
 }

@@ -5,7 +5,6 @@ package redirect
 
 import (
 	"encoding/binary"
-	"errors"
 	"fmt"
 	"net/netip"
 	"slices"
@@ -17,18 +16,17 @@ import (
 //
 //	family | version | resource (2) | attributes
 const (
-	flowGet    = unix.NFNL_SUBSYS_CTNETLINK<<8 | 1
-	flowDelete = unix.NFNL_SUBSYS_CTNETLINK<<8 | 2
+	flowGet = unix.NFNL_SUBSYS_CTNETLINK<<8 | 1
 
 	flowHeaderSize = 4
 
-	attrOriginal, attrReply, attrZone              = 1, 2, 18 // of a message
-	attrAddresses, attrPorts                       = 1, 2     // of a direction
+	attrOriginal, attrReply                        = 1, 2 // of a message
+	attrAddresses, attrPorts                       = 1, 2 // of a direction
 	attrSource4, attrDest4, attrSource6, attrDest6 = 1, 2, 3, 4
 	attrProtocol, attrSourcePort, attrDestPort     = 1, 2, 3
 )
 
-// parseFlow decodes an entry for TCP or UDP.
+// parseFlow decodes an entry for TCP.
 func parseFlow(b []byte) (f flow, ok bool) {
 	if len(b) < flowHeaderSize {
 		return f, false
@@ -36,17 +34,11 @@ func parseFlow(b []byte) (f flow, ok bool) {
 	attributes := b[flowHeaderSize:]
 	original := attribute(attributes, attrOriginal)
 	protocol := attribute(attribute(original, attrPorts), attrProtocol)
-	if len(protocol) != 1 || protocol[0] != unix.IPPROTO_TCP && protocol[0] != unix.IPPROTO_UDP {
+	if len(protocol) != 1 || protocol[0] != unix.IPPROTO_TCP {
 		return f, false
 	}
-	f.udp = protocol[0] == unix.IPPROTO_UDP
 	f.from, f.to = parseDirection(original)
 	f.server, f.client = parseDirection(attribute(attributes, attrReply))
-	// A request to delete that names no direction would empty the whole table. The key always has one.
-	f.key = appendAttribute([]byte{b[0], unix.NFNETLINK_V0, 0, 0}, attrOriginal|unix.NLA_F_NESTED, original)
-	if zone := attribute(attributes, attrZone); zone != nil {
-		f.key = appendAttribute(f.key, attrZone, zone)
-	}
 	return f, f.from.IsValid() && f.to.IsValid() && f.server.IsValid() && f.client.IsValid()
 }
 
@@ -79,20 +71,4 @@ func listFlows(match func(flow) bool) (all []flow, err error) {
 		return nil, fmt.Errorf("list the tracked connections, which needs the module nf_conntrack_netlink: %w", err)
 	}
 	return all, nil
-}
-
-// forgetFlows deletes flows, so that the rules decide again about their next packets.
-func forgetFlows(flows []flow) error {
-	n, err := dialNetlink(unix.NETLINK_NETFILTER)
-	if err != nil {
-		return err
-	}
-	defer n.close()
-	for _, f := range flows {
-		err := n.request(flowDelete, unix.NLM_F_ACK, f.key, func([]byte) {})
-		if err != nil && !errors.Is(err, unix.ENOENT) {
-			return fmt.Errorf("delete the tracked connection from %s to %s: %w", f.from, f.to, err)
-		}
-	}
-	return nil
 }

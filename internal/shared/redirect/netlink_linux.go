@@ -84,10 +84,3 @@ func attribute(list []byte, kind uint16) []byte {
 	}
 	return nil
 }
-
-func appendAttribute(list []byte, kind uint16, value []byte) []byte {
-	list = binary.NativeEndian.AppendUint16(list, uint16(unix.NLA_HDRLEN+len(value))) // the value was an attribute
-	list = binary.NativeEndian.AppendUint16(list, kind)
-	list = append(list, value...)
-	return append(list, make([]byte, -len(value)&3)...)
-}

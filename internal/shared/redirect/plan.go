@@ -33,6 +33,12 @@ func (p Protocol) key() string { return "consul_agent." + string(p) + "_address"
 // Listeners are the addresses on which a node listens.
 type Listeners struct{ HTTP, HTTPS, DNS []netip.AddrPort }
 
+// Receive reports whether the listeners get what is sent to the agent's address of a route.
+func (l Listeners) Receive(r Route) bool {
+	own := map[Protocol][]netip.AddrPort{HTTP: l.HTTP, HTTPS: l.HTTPS, DNS: l.DNS}[r.Protocol]
+	return slices.ContainsFunc(own, func(listener netip.AddrPort) bool { return coversPort(listener, r.Agent) })
+}
+
 // A Route sends what is addressed to the agent to the node. If the agent's address is unspecified, so is the node's: only the
 // port changes, on every address of the machine.
 type Route struct {

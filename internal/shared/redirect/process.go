@@ -30,15 +30,21 @@ func describe(servers, all []socket) []Connection {
 	}
 	owners := socketOwners()
 	for _, s := range servers {
-		owner := owners[fmt.Sprintf("socket:[%d]", inodes[s.remote])]
+		owner := owners.of(inodes[s.remote])
 		connections = append(connections, Connection{Client: s.remote, Server: s.local, Process: owner})
 	}
 	return connections
 }
 
-// socketOwners returns a process for each target of a file descriptor. It ignores errors, because processes come and go.
-func socketOwners() map[string]Process {
-	owners := map[string]Process{}
+// fileOwners has a process for each target of a file descriptor.
+type fileOwners map[string]Process
+
+// of returns the process that has a socket, or the zero value.
+func (o fileOwners) of(inode uint32) Process { return o[fmt.Sprintf("socket:[%d]", inode)] }
+
+// socketOwners ignores errors, because processes come and go.
+func socketOwners() fileOwners {
+	owners := fileOwners{}
 	dirs, _ := filepath.Glob("/proc/[0-9]*")
 	for _, dir := range dirs {
 		pid, _ := strconv.Atoi(filepath.Base(dir))

@@ -4,9 +4,11 @@
 // Package redirect sends the connections to the ports of a running Consul agent to the client node in front of it. The agent is
 // not restarted, because it would report its services as critical until their checks have run again.
 //
-// Apply installs one nftables table, which translates the destination of new connections, and then closes those that still go to
-// the agent, each at a moment when its client can cope with that. Undo does the reverse. Both are idempotent, need CAP_NET_ADMIN
-// and the program nft, and store nothing: the table is lost at a reboot.
+// Apply installs one nftables table (rules.go), which sends new connections and DNS queries to the node. It then closes the
+// connections that still go to the agent, each at a moment when its client can cope with that. Undo does the reverse. Both are
+// idempotent, need CAP_NET_ADMIN and the program nft, and store nothing: the table is lost at a reboot.
+//
+// After the move, Retire has the node open the agent's ports before it ends the redirect, so that no client notices (retire.go).
 //
 // Unix sockets and the agent's gRPC ports are not redirected.
 package redirect

@@ -6,6 +6,8 @@ package redirect
 import (
 	"fmt"
 	"net/netip"
+	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -81,41 +83,50 @@ func TestMayClose(t *testing.T) {
 	}
 }
 
-func TestMisroutes(t *testing.T) {
-	m := machine{netip.MustParseAddr("10.0.0.1")}
-	route := Route{DNS, at("0.0.0.0:8600"), at("0.0.0.0:18600")}
-	for _, tc := range []struct {
-		from, to, server      string
-		afterApply, afterUndo bool
+func TestRedirected(t *testing.T) {
+	plan := Plan{Routes: []Route{{HTTP, at("127.0.0.1:8500"), at("10.0.0.1:18500")}, {DNS, at("0.0.0.0:8600"), at("0.0.0.0:18600")}}}
+	for name, tc := range map[string]struct {
+		to, server, want string
+		protocol         Protocol
 	}{
-		{"10.0.0.9:4000", "10.0.0.1:8600", "10.0.0.1:8600", true, false},
-		{"10.0.0.9:4000", "10.0.0.1:8600", "10.0.0.1:18600", false, true},
-		{"127.0.0.1:8600", "127.0.0.1:4000", "127.0.0.1:4000", true, false},
-		{"127.0.0.85:4000", "127.0.0.1:8600", "127.0.0.1:8600", false, false},
-		{"10.0.0.1:4000", "10.0.0.9:8600", "10.0.0.9:8600", false, false},
-		{"127.0.0.1:4000", "127.0.0.1:18600", "127.0.0.1:18600", false, false},
+		"translated":             {"127.0.0.1:8500", "10.0.0.1:18500", "10.0.0.1:18500", HTTP},
+		"forwarded and carried":  {"127.0.0.1:80", "127.0.0.1:8500", "10.0.0.1:18500", HTTP},
+		"carried on any address": {"10.0.0.1:53", "10.0.0.1:8600", "10.0.0.1:18600", DNS},
+		"direct":                 {"10.0.0.1:18500", "10.0.0.1:18500", "invalid AddrPort", ""},
 	} {
-		f := flow{udp: true, from: at(tc.from), to: at(tc.to), server: at(tc.server)}
-		if apply, undo := m.misroutes(f, route, true), m.misroutes(f, route, false); apply != tc.afterApply || undo != tc.afterUndo {
-			t.Errorf("%+v: got %t and %t", tc, apply, undo)
+		c, protocol := plan.redirected(flow{to: at(tc.to), server: at(tc.server)})
+		if c.local.String() != tc.want || protocol != tc.protocol {
+			t.Errorf("%s: got %s at %s", name, protocol, c.local)
 		}
 	}
 }
 
-func TestCheckServedByConsul(t *testing.T) {
-	for text, want := range map[string]bool{
-		`{"Move": {"phase": ""}, "Owner": "consul"}`:            true,
-		`{"Move": {"phase": "preparing"}, "Owner": "consul"}`:   true,
-		`{"Move": {"phase": "preparing"}, "Owner": "holdfast"}`: false,
-		`{"Move": {"phase": "switching"}, "Owner": "consul"}`:   false,
-		`{"Move": {"phase": "switched"}, "Owner": "consul"}`:    false,
-		`{"Move": {"phase": "returning"}, "Owner": "holdfast"}`: false,
-		`{"Move": {"phase": "finalized"}, "Owner": "holdfast"}`: false,
-		`{}`: false,
-		`{`:  false,
+func TestCheckUndo(t *testing.T) {
+	for text, want := range map[string]struct{ withAgent, withoutAgent bool }{
+		`{"Move": {"phase": ""}, "Owner": "consul"}`:            {true, true},
+		`{"Move": {"phase": "preparing"}, "Owner": "consul"}`:   {true, true},
+		`{"Move": {"phase": "preparing"}, "Owner": "holdfast"}`: {},
+		`{"Move": {"phase": "switching"}, "Owner": "consul"}`:   {},
+		`{"Move": {"phase": "switched"}, "Owner": "consul"}`:    {},
+		`{"Move": {"phase": "returning"}, "Owner": "holdfast"}`: {},
+		`{"Move": {"phase": "finalized"}, "Owner": "holdfast"}`: {false, true},
+		`{}`: {},
+		`{`:  {},
 	} {
-		if err := checkServedByConsul([]byte(text)); (err == nil) != want {
-			t.Errorf("%s: %v", text, err)
+		dir := t.TempDir()
+		if err := os.WriteFile(filepath.Join(dir, NodeFile), []byte(text), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		node, err := readNodeState(dir)
+		passes := func(agentRuns bool) bool { return err == nil && node.checkUndo(agentRuns) == nil }
+		if passes(true) != want.withAgent || passes(false) != want.withoutAgent {
+			t.Errorf("%s: got %t and %t", text, passes(true), passes(false))
+		}
+		if err := markRetired(dir); err != nil {
+			t.Fatal(err)
+		}
+		if retired, _ := Retired(dir); retired != strings.Contains(text, "finalized") {
+			t.Errorf("%s: retired is %t", text, retired)
 		}
 	}
 }

@@ -20,21 +20,63 @@ import (
 // NodeFile is the file in a client node's directory in which it records the phase of the move, and who serves its machine.
 const NodeFile = "consul-move.json"
 
-// CheckUndo returns an error if Undo would send clients to an agent whose data is stale. dir is the node's directory, which also
-// answers that question while the node is down.
+// A nodeState is the part of NodeFile that says which cluster serves.
+type nodeState struct {
+	Move  migrateproto.Move
+	Owner migrateproto.Cluster
+}
+
+// CheckUndo returns an error if Undo would send clients to an agent whose data is stale, or take them from a node that serves
+// them. dir is the node's directory, which also answers that question while the node is down.
 func (p Plan) CheckUndo(dir string) error {
-	running, err := p.agentListens()
-	if err != nil || !running {
-		return err
-	}
-	text, err := readNodeFile(dir)
-	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the node has never left the first phase
-	}
+	all, err := listSockets()
 	if err != nil {
 		return err
 	}
-	return checkServedByConsul(text)
+	agentRuns := p.agentListens(all)
+	if !agentRuns && !p.nodeListens(all) {
+		return nil
+	}
+	if retired, err := Retired(dir); err != nil || retired { // the listener is the node's
+		return err
+	}
+	node, err := readNodeState(dir)
+	if err != nil {
+		return notRemoved(fmt.Sprintf("the node's %s does not say which cluster serves: %v", NodeFile, err), "Stop Consul's agent and the node first.")
+	}
+	return node.checkUndo(agentRuns)
+}
+
+// checkUndo decides while the agent or the node runs.
+func (n nodeState) checkUndo(agentRuns bool) error {
+	switch phase := n.Move.Phase; {
+	case phase == migrateproto.Finalized && agentRuns:
+		return notRemoved("the move is finalized, but Consul's agent still runs, and its data is stale", "Stop Consul's agent first.")
+	case phase == migrateproto.Finalized:
+		return nil
+	case phase == migrateproto.Switching:
+		return notRemoved("a switch is in progress, and Consul may be fenced", "Complete it with holdfast migrate -switch, or end it with holdfast migrate -switch -reverse.")
+	case !phase.ServedByConsul() || n.Owner != migrateproto.Consul:
+		return notRemoved("Holdfast serves this machine, so the data of Consul's agent is stale",
+			"Return to Consul with holdfast migrate -switch -reverse, or finalize the move and stop the agent.")
+	}
+	return nil
+}
+
+func notRemoved(why, next string) error {
+	return &problem.Cause{What: "the redirect was not removed", Why: why, Next: next}
+}
+
+func readNodeState(dir string) (node nodeState, _ error) {
+	text, err := readNodeFile(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nodeState{Owner: migrateproto.Consul}, nil // the node has never left the first phase
+	}
+	if err != nil {
+		return node, err
+	}
+	err = json.Unmarshal(text, &node)
+	return node, err
 }
 
 // maxNodeFile is far above the size of a NodeFile.
@@ -55,28 +97,4 @@ func readNodeFile(dir string) ([]byte, error) {
 		return nil, fmt.Errorf("%s is not a regular file", f.Name())
 	}
 	return io.ReadAll(io.LimitReader(f, maxNodeFile))
-}
-
-// checkServedByConsul decides by the content of NodeFile.
-func checkServedByConsul(text []byte) error {
-	var node struct {
-		Move  migrateproto.Move
-		Owner migrateproto.Cluster
-	}
-	refuse := func(why, next string) error {
-		return &problem.Cause{What: "the redirect was not removed", Why: why, Next: next}
-	}
-	err := json.Unmarshal(text, &node)
-	switch phase := node.Move.Phase; {
-	case err != nil:
-		return refuse(fmt.Sprintf("the node's %s does not say which cluster serves: %v", NodeFile, err), "Stop Consul's agent first.")
-	case phase == migrateproto.Finalized:
-		return refuse("the move is finalized, but Consul's agent still runs, and its data is stale", "Stop Consul's agent first.")
-	case phase == migrateproto.Switching:
-		return refuse("a switch is in progress, and Consul may be fenced", "Complete it with holdfast migrate -switch, or end it with holdfast migrate -switch -reverse.")
-	case !phase.ServedByConsul() || node.Owner != migrateproto.Consul:
-		return refuse("Holdfast serves this machine, so the data of Consul's agent is stale",
-			"Return to Consul with holdfast migrate -switch -reverse, or finalize the move and stop the agent.")
-	}
-	return nil
 }

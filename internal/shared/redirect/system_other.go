@@ -14,5 +14,3 @@ func listSockets() ([]socket, error) { return nil, errNotLinux }
 func closeSocket(socketID, func(socket) bool) (bool, error) { return false, errNotLinux }
 
 func listFlows(func(flow) bool) ([]flow, error) { return nil, errNotLinux }
-
-func forgetFlows([]flow) error { return errNotLinux }

@@ -6,27 +6,34 @@ package clientnode
 import (
 	"cmp"
 	"context"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/consulfront"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/consulagent"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/redirect"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// openMove puts the node in front of a running Consul agent, if it has one and its move is not over.
+// openMove puts the node in front of a running Consul agent, if it has one. After the move, the front only keeps the
+// agent's commands from controlling the node.
 func (c *Client) openMove() error {
 	o := c.cfg.Common.Options.ConsulAgent
 	if !o.Running() {
 		return nil
 	}
 	needed, err := consulfront.Needed(c.cfg.Dir)
-	if err != nil || !needed {
+	if err != nil {
 		return err
 	}
 	token := func() string { return c.cfg.Restrictions.ACL.Token(acl.TokenAgent) }
 	c.agent, err = consulfront.NewAgent(o, token, c.cfg.Restrictions.WritesFrom)
-	if err != nil {
+	if err != nil && needed {
 		return err
+	}
+	if err != nil {
+		c.log.Warn("the move is over, and the files of the Consul agent are gone: remove consul_agent", "error", err)
+		return nil
 	}
 	listeners := &consulfront.ListenerCheck{Agent: c.agent, Configured: o, UsualDNS: consulfront.UsualDNS(o), Own: map[redirect.Protocol]string{
 		redirect.HTTP: c.cfg.HTTPAddress, redirect.HTTPS: c.cfg.HTTPSAddress, redirect.DNS: c.cfg.DNSAddress,
@@ -52,9 +59,36 @@ func (c *Client) adoptServices() error {
 	case c.move != nil:
 		cfg.Agent, cfg.Transport, cfg.Token = c.agent.URL(), c.agent, c.agent.Token
 		cfg.MayBeFenced = c.move.MayBeFenced
-		c.wg.Go(func() { c.move.Run(c.ctx, consulagent.New(cfg), c.services) })
-	case o.DataDir != "" && !o.Running():
+		c.wg.Go(func() {
+			c.move.Run(c.ctx, consulagent.New(cfg), c.services)
+			c.awaitRetirement()
+		})
+	case o.Running():
+		c.wg.Go(c.awaitRetirement)
+	case o.DataDir != "":
 		return consulfront.ImportOnce(c.ctx, c.cfg.Dir, consulagent.New(cfg).Import)
 	}
 	return nil
+}
+
+// retirementInterval is the pause between two checks of whether the agent is retired.
+const retirementInterval = time.Second
+
+// awaitRetirement opens the agent's ports once holdfast redirect -undo has retired the agent. The move must be over.
+func (c *Client) awaitRetirement() {
+	for c.cfg.Dir != "" && c.ctx.Err() == nil {
+		retired, err := redirect.Retired(c.cfg.Dir)
+		if err != nil { // that command reports that the ports stay closed
+			c.log.Debug("cannot read whether the Consul agent is retired", "error", err)
+		}
+		if retired {
+			c.log.Info("the Consul agent is retired, and this node opens its ports")
+			if c.move != nil {
+				c.move.Retire()
+			}
+			c.front.Inherit()
+			return
+		}
+		retry.Sleep(c.ctx, retirementInterval)
+	}
 }

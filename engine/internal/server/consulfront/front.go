@@ -6,6 +6,7 @@
 // One function decides where each request goes (route.go). The handlers forward it to the agent, pass it to the node, or hold it
 // (http.go, dns.go). The node learns the phase from its servers (follow.go), and hands the machine's services from one cluster
 // to the other (handover.go). It keeps the phase and their owner in one file (file.go), so it needs no server to start.
+// Requests to leave or to reload keep meaning the agent until that is retired (control.go).
 //
 // A write is sent again only after a refusal which shows that it had no effect. The exception is a heartbeat, which follows its
 // check to the new owner. That only one cluster accepts writes is not up to this package: the other one is fenced or closed.
@@ -15,6 +16,7 @@ import (
 	"context"
 	"net/http"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -49,6 +51,8 @@ type Front struct {
 
 	// written tells the keeper of a write to the agent's services. Depth 1; never closed.
 	written chan struct{}
+	// retired means that the agent has stopped for good.
+	retired atomic.Bool
 
 	mu struct {
 		sync.Mutex

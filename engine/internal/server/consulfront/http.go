@@ -29,7 +29,7 @@ const textHeld = "rate limit exceeded: writes are paused while the cluster moves
 // a request, and responds to it unless it returns true. The result must run inside admission, which limits the held requests.
 func (f *Front) Handler(own http.Handler, screen func(http.ResponseWriter, *http.Request) bool) http.Handler {
 	agent := newForwarder(f.cfg.Agent, f.log)
-	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+	others := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		switch {
 		case f.situation().over(), isOwn(r.URL.Path):
 			own.ServeHTTP(w, r)
@@ -40,6 +40,7 @@ func (f *Front) Handler(own http.Handler, screen func(http.ResponseWriter, *http
 			x.serve()
 		}
 	})
+	return f.withControl(others, own, agent, screen)
 }
 
 // An exchange is one request across all its attempts.

@@ -71,6 +71,8 @@ type Frontend struct {
 	storedKeys storedKeys
 
 	unopened unopened
+	// inherits is closed by Inherit.
+	inherits chan struct{}
 
 	metricNames telemetry.Names
 	findings    clusterstatus.Gauges
@@ -103,7 +105,7 @@ func New(o Options) *Frontend {
 	files := conntable.DivideDescriptors(capacity.OpenFiles())
 	o.Limits.Descriptors = min(cmp.Or(o.Limits.Descriptors, math.MaxInt), files.Clients)
 	f := &Frontend{
-		opts: o, log: o.Logger, done: make(chan struct{}), cache: newCache(telemetry.Process()),
+		opts: o, log: o.Logger, done: make(chan struct{}), inherits: make(chan struct{}), cache: newCache(telemetry.Process()),
 		admit: admission.NewController(o.Limits, o.RetryWindow, o.Logger),
 	}
 	f.metricNames = o.metricNames()
@@ -180,14 +182,7 @@ func (f *Frontend) StartDNS(source dnsserver.Source) {
 		closed = append([]string{o.DNSAddress}, o.Listeners.DNS...)
 	}
 	closed = f.listenDNS(cfg, closed)
-	if len(closed) == 0 {
-		return
-	}
-	f.Every(reopenInterval, func(time.Time) {
-		if len(closed) > 0 {
-			closed = f.listenDNS(cfg, closed)
-		}
-	})
+	f.wg.Go(func() { f.openDNSLater(cfg, closed) })
 }
 
 // Every calls fn immediately and then periodically, in a goroutine that Drain stops. Call it during the start only.

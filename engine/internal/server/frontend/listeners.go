@@ -20,6 +20,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/tlsgate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/fastpath"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/redirect"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/sockerr"
 )
 
@@ -43,6 +44,8 @@ type Listeners struct {
 	Authority func() *x509.Certificate
 	// Gossip is a second host:port of the server port, for nodes that join at Consul's gossip port.
 	Gossip string
+	// Inherited has the addresses of a Consul agent, which the node opens when Inherit is called.
+	Inherited []redirect.Route
 	// Plaintext allows listeners without TLS on addresses other than loopback.
 	Plaintext bool
 	// Socket applies to the Unix sockets.
@@ -108,6 +111,7 @@ func (f *Frontend) listenAPI(cfg wiring.Config) error {
 		}
 		f.serveClients(cfg, ln, a.secured || unix)
 	}
+	f.serveInherited(cfg)
 	if ln := f.opts.Listeners.InProcess; ln != nil {
 		s := f.newHTTP(cfg, true)
 		f.conns.Attach(s, false)

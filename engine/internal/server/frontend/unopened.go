@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/dnsserver"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/redirect"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -75,9 +76,44 @@ func (f *Frontend) listenDNS(cfg dnsserver.Config, addresses []string) (closed [
 	return closed
 }
 
+// openDNSLater keeps trying the closed addresses, and the inherited ones once they are due. It returns when all are open, or the
+// node drains.
+func (f *Frontend) openDNSLater(cfg dnsserver.Config, closed []string) {
+	inherited := f.opts.Listeners.inherited(redirect.DNS)
+	for len(closed) > 0 || len(inherited) > 0 {
+		var again <-chan time.Time
+		if len(closed) > 0 {
+			again = time.After(reopenInterval)
+		}
+		var due <-chan struct{}
+		if len(inherited) > 0 {
+			due = f.inherits
+		}
+		select {
+		case <-again:
+		case <-due:
+			closed = append(closed, inherited...)
+			inherited = nil
+		case <-f.Draining().Done():
+			return
+		}
+		closed = f.listenDNS(cfg, closed)
+	}
+}
+
 // listenEventually opens a port that the node can run without. While that fails, the status has a problem, and the
 // listener's Accept keeps trying. key is the port's configuration key.
 func (f *Frontend) listenEventually(name, key, address string, listen func(string) (net.Listener, error)) net.Listener {
+	late := f.newLateListener(name, key, address, listen)
+	if ln, err := late.open(); err == nil {
+		late.cancel()
+		return ln
+	}
+	return late
+}
+
+// newLateListener is listenEventually without the first attempt.
+func (f *Frontend) newLateListener(name, key, address string, listen func(string) (net.Listener, error)) *lateListener {
 	listener := name + " at " + address
 	open := func() (net.Listener, error) {
 		ln, err := listen(address)
@@ -87,9 +123,6 @@ func (f *Frontend) listenEventually(name, key, address string, listen func(strin
 			f.log.Warn("cannot open "+name+" yet", "address", address, "error", err)
 		}
 		return ln, err
-	}
-	if ln, err := open(); err == nil {
-		return ln
 	}
 	late := &lateListener{address: address, open: open}
 	late.ctx, late.cancel = context.WithCancel(context.Background())
@@ -102,6 +135,8 @@ type lateListener struct {
 	open    func() (net.Listener, error)
 	ctx     context.Context // canceled by Close
 	cancel  context.CancelFunc
+	// due, if set, is closed when the port may be opened. It is read and cleared under mu.
+	due <-chan struct{}
 
 	mu struct {
 		sync.Mutex // held until the port is open, or ctx is canceled
@@ -114,7 +149,7 @@ func (l *lateListener) await() (net.Listener, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for l.mu.opened == nil {
-		retry.Sleep(l.ctx, reopenInterval)
+		l.pauseLocked()
 		if l.ctx.Err() != nil {
 			return nil, net.ErrClosed
 		}
@@ -123,6 +158,19 @@ func (l *lateListener) await() (net.Listener, error) {
 		}
 	}
 	return l.mu.opened, nil
+}
+
+// pauseLocked waits for the next attempt, or for Close.
+func (l *lateListener) pauseLocked() {
+	if l.due == nil {
+		retry.Sleep(l.ctx, reopenInterval)
+		return
+	}
+	select {
+	case <-l.due:
+		l.due = nil
+	case <-l.ctx.Done():
+	}
 }
 
 // Accept implements net.Listener.
