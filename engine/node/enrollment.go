@@ -53,12 +53,14 @@ func (n *Node) allowEnrollment() {
 			return authority.In(first.State().Settings().Set).Offer()
 		},
 		Cluster: func(ctx context.Context) (enrollment.Cluster, error) {
-			if err := n.closed(); err != nil {
+			// A migration does not stop enrollment: a move needs client nodes, and may outlast their certificates.
+			if err := n.setup.Err(); err != nil {
 				return enrollment.Cluster{}, err
 			}
 			catalog, _, err := first.Catalog(ctx, contract.Default)
 			c := enrollment.Cluster{Servers: slices.Concat(n.cfg.Servers, first.members.Servers()), Members: n.front.GossipMembers(), Catalog: catalog}
 			c.EncryptsGossip = n.encryptsGossip()
+			c.Migrating = n.migration.Err() != nil
 			if pool := n.front.Gossip(); pool != nil {
 				c.GossipKeys = pool.LocalKeys()
 			}

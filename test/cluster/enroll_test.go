@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/daemon/enroll"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
@@ -194,6 +195,20 @@ func TestEnrollment(t *testing.T) {
 		e.expect("web-1", "critical")
 		e.expect("web-1", "")
 		e.start("web-1", token)
+	})
+}
+
+// A move needs client nodes while the cluster is closed. A renewal is the same request.
+func TestEnrollmentDuringAMigration(t *testing.T) {
+	t.Parallel()
+	virtual.Test(t, func(t *testing.T) {
+		e := newEnrolling(t)
+		e.enableACLs("deny")
+		token := e.token("enroll", `enroll_prefix "web-" { policy = "write" }`).SecretID
+		e.expectResponse(e.Node("a"), "PUT "+migrateproto.Path+"?token="+e.root, `{"source": "Consul dc1"}`, http.StatusOK, "")
+		e.start("web-1", token)
+		e.refused("db-1", token, "lacks permission")
+		e.refused("web-2", "5d0c2a4e-0000-4000-8000-000000000001", context.DeadlineExceeded.Error()) // it waits for the next copy
 	})
 }
 

@@ -257,6 +257,10 @@ func (s *Service) authorize(ctx context.Context, req enrollproto.Request, cluste
 	id, err := s.opts.ResolveToken(ctx, req.Token)
 	external, _ := s.opts.Issuer.(externalIssuer)
 	switch {
+	case errors.Is(err, acl.ErrUnknown) && cluster.Migrating:
+		return "", &enrollproto.Refusal{
+			Why: "the token does not exist, or the migration has not copied it yet", Next: "Run holdfast migrate -prepare again, which copies new tokens.", Temporary: true,
+		}
 	case errors.Is(err, acl.ErrUnknown):
 		return "", &enrollproto.Refusal{Why: "the token does not exist or has expired", Next: newToken}
 	case err != nil:
@@ -293,6 +297,8 @@ type Cluster struct {
 	GossipKeys [][]byte
 	// EncryptsGossip is true if this server is configured with a gossip key. GossipKeys is empty until gossip has started.
 	EncryptsGossip bool
+	// Migrating means that a migration has closed the cluster, so it may lack the newest tokens.
+	Migrating bool
 
 	open bool // see authority.Terms.Open
 }
