@@ -91,7 +91,7 @@ func (m *machine) resolve(ctx context.Context, service string) ([]string, error)
 }
 
 func (m *machine) exchange(ctx context.Context, query *dns.Msg) (*dns.Msg, error) {
-	conn, err := m.DialContext(ctx, "udp", "127.0.0.1:8600")
+	conn, err := m.DialContext(ctx, "udp", m.resolver())
 	if err != nil {
 		return nil, err
 	}

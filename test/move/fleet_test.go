@@ -88,6 +88,7 @@ func newFleet(t testing.TB, clients int) *fleet {
 	for _, m := range f.clients {
 		f.configureClient(m)
 	}
+	f.addTraits()
 	return f
 }
 
@@ -135,6 +136,7 @@ server           = true
 bootstrap_expect = 3
 client_addr      = "0.0.0.0"
 session_ttl_min  = "2s"
+auto_encrypt { allow_tls = true }
 ports { https = 8501, http = -1, dns = -1, serf_wan = -1 }
 acl {
   enabled        = true

@@ -246,15 +246,14 @@ func (g *guide) finalize() {
 	g.expectPhase(migrateproto.Finalized)
 }
 
-// replaceAgent stops a machine's agent, and restarts its client node on the agent's ports.
+// replaceAgent stops a machine's agent, and gives its ports to the running node.
 func (g *guide) replaceAgent(m *machine) {
 	g.t.Helper()
-	stop(m.consul)
-	m.run(g.quoted("holdfast redirect -undo -config-dir /etc/holdfast.d"))
+	m.stopAgent()
+	g.t.Logf("%s %s: %s", now(), m.name, m.run(g.quoted("holdfast redirect -undo -config-dir /etc/holdfast.d")))
 	must(g.t, os.Remove(m.path(moveFile)))
 	m.write("/etc/holdfast.d/defaults.hcl", "ports { dns = 8600 }\n"+g.quoted(`client_addr = "127.0.0.1"`))
-	stop(m.holdfast)
-	g.startHoldfast(m)
+	m.run(g.quoted("holdfast reload") + " -token " + recoveryToken)
 }
 
 // status is the output of holdfast migrate -json.

@@ -33,6 +33,8 @@ type machine struct {
 	init *harness.Process
 	// consul and holdfast are the latest agent and engine, or nil.
 	consul, holdfast *harness.Process
+	// forwardsDNS means that a rule forwards port 53 to the agent.
+	forwardsDNS bool
 }
 
 // home is the working directory of a machine's commands.

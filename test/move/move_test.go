@@ -82,6 +82,8 @@ func TestMove(t *testing.T) {
 	f.journal.expectSome("the way back")
 
 	there("the second switch")
+	f.clients[3].operateAgent()
+	f.journal.expectNone("restarting an agent")
 
 	g.finalize()
 	a.outlastSessions(holdfast)
@@ -89,7 +91,6 @@ func TestMove(t *testing.T) {
 	a.expectHolders(holdfast, holders)
 	f.journal.expectNone("finalizing")
 
-	// A node has no API while it restarts.
 	for _, m := range f.clients {
 		g.replaceAgent(m)
 	}
@@ -97,7 +98,8 @@ func TestMove(t *testing.T) {
 		stop(m.consul)
 	}
 	a.verify(holdfast)
-	f.journal.tolerate("retiring Consul")
+	a.expectHolders(holdfast, holders)
+	f.journal.expectNone("retiring Consul")
 	g.expectAllFollowed()
 }
 
