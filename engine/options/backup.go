@@ -17,7 +17,7 @@ import (
 // disks. An empty destination disables them. The block contains no secrets: credentials are stored on the nodes.
 type Backup struct {
 	// Destination is a URL: file:///DIRECTORY, gs://BUCKET/PREFIX or s3://BUCKET/PREFIX. The last two take
-	// ?endpoint=URL, and s3:// also &region=REGION.
+	// ?endpoint=URL, and s3:// also &region=REGION and &path_style=false.
 	Destination string `json:"destination" tfsdk:"destination"`
 	// Interval is the time between two backups, a Go duration.
 	Interval string `json:"interval" tfsdk:"interval"`
@@ -100,6 +100,8 @@ type Destination struct {
 	Path string
 	// Endpoint is empty for the default endpoint of Amazon or Google. Region is optional, and only for S3.
 	Endpoint, Region string
+	// VirtualHosted puts the bucket into the host name of an S3 Endpoint, instead of into the path.
+	VirtualHosted bool
 }
 
 // ParseDestination reads the URL of a destination.
@@ -127,12 +129,20 @@ func ParseDestination(s string) (Destination, *Error) {
 			d.Endpoint = values[0]
 		case d.Kind == S3 && name == "region" && len(values) == 1:
 			d.Region = values[0]
+		case d.Kind == S3 && name == "path_style" && len(values) == 1:
+			if values[0] != "true" && values[0] != "false" {
+				return no("path_style is neither true nor false", "Use path_style=false if the service needs the bucket in the host name.")
+			}
+			d.VirtualHosted = values[0] == "false"
 		default:
-			return no(fmt.Sprintf("it has an unknown parameter %q", name), "The supported parameters are endpoint for gs:// and s3://, and region for s3://, each at most once.")
+			return no(fmt.Sprintf("it has an unknown parameter %q", name), "The supported parameters are endpoint for gs:// and s3://, and region and path_style for s3://, each at most once.")
 		}
 	}
 	if why := checkEndpoint(d.Endpoint); why != "" {
 		return no(why, "Specify the endpoint as https://HOST:PORT.")
+	}
+	if u.Query().Has("path_style") && !strings.HasPrefix(d.Endpoint, "https:") { // BUCKET.localhost need not be a loopback address
+		return no("it has path_style without an HTTPS endpoint", "Add endpoint=https://HOST, or omit path_style.")
 	}
 	if d.Kind == File {
 		if d.Bucket != "" || path.Clean(u.Path) != strings.TrimSuffix(u.Path, "/") {

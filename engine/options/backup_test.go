@@ -17,6 +17,8 @@ func TestParseDestination(t *testing.T) {
 		"s3://bucket/a?region=eu":                     {Kind: S3, Bucket: "bucket", Path: "a/", Region: "eu"},
 		"s3://b?endpoint=https://s3.example.com:9000": {Kind: S3, Bucket: "b", Endpoint: "https://s3.example.com:9000"},
 		"s3://b?endpoint=http://127.0.0.1:9000":       {Kind: S3, Bucket: "b", Endpoint: "http://127.0.0.1:9000"},
+		"s3://b?endpoint=https://h&path_style=false":  {Kind: S3, Bucket: "b", Endpoint: "https://h", VirtualHosted: true},
+		"s3://b?endpoint=https://h&path_style=true":   {Kind: S3, Bucket: "b", Endpoint: "https://h"},
 	} {
 		if got, refused := ParseDestination(text); refused != nil || got != want {
 			t.Errorf("%s: %+v, %v", text, got, refused)
@@ -43,6 +45,9 @@ func TestBackupRefusals(t *testing.T) {
 		{"backup.destination", "gs://b", func(b *Backup) { b.Destination = "gs://b?region=secret" }},
 		{"backup.destination", "s3://b", func(b *Backup) { b.Destination = "s3://b?endpoint=http://10.0.0.1" }},
 		{"backup.destination", "s3://b", func(b *Backup) { b.Destination = "s3://b?endpoint=https://u:secret@h" }},
+		{"backup.destination", "s3://b", func(b *Backup) { b.Destination = "s3://b?endpoint=https://h&path_style=secret" }},
+		{"backup.destination", "s3://b", func(b *Backup) { b.Destination = "s3://b?endpoint=http://localhost&path_style=false" }},
+		{"backup.destination", "s3://b", func(b *Backup) { b.Destination = "s3://b?path_style=true" }},
 		{"backup.interval", "60", func(b *Backup) { b.Interval = "60" }},
 		{"backup.interval", "1s", func(b *Backup) { b.Interval = "1s" }},
 		{"backup.retain_count", "-1", func(b *Backup) { b.RetainCount = -1 }},

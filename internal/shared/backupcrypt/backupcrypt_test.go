@@ -153,3 +153,22 @@ func FuzzDecrypt(f *testing.F) {
 		}
 	})
 }
+
+// A rotation replaces all recipients, and one identity file then opens the backups of both kinds.
+func TestRotationToPostQuantumKeys(t *testing.T) {
+	classicIdentity, classic := keyPair(t)
+	hybrid, err := age.GenerateHybridIdentity()
+	if err != nil {
+		t.Fatal(err)
+	}
+	if err := CheckRecipients([]string{classic, hybrid.Recipient().String()}); err == nil || !strings.Contains(err.Error(), "-pq=false") {
+		t.Errorf("both kinds together: got %v, want the remedy", err)
+	}
+	both := classicIdentity + "\n" + Identity(hybrid.String())
+	for _, recipient := range []string{classic, hybrid.Recipient().String()} {
+		file, _ := encrypt(t, []byte("data"), recipient)
+		if _, err := Decrypt(bytes.NewReader(file), both); err != nil {
+			t.Errorf("%.7s: %v", recipient, err)
+		}
+	}
+}

@@ -13,6 +13,7 @@ import (
 	"bytes"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"filippo.io/age"
@@ -34,12 +35,23 @@ func NewEncrypter(recipients []string) (*Encrypter, error) {
 		}
 		e.recipients = append(e.recipients, parsed[0])
 	}
+	classic := slices.IndexFunc(e.recipients, func(r age.Recipient) bool { return !isPostQuantum(r) })
+	postQuantum := slices.IndexFunc(e.recipients, isPostQuantum)
+	if classic >= 0 && postQuantum >= 0 { // age refuses that, because the file would be only as strong as the classic key
+		return nil, fmt.Errorf("recipient %d is a post-quantum key and recipient %d is a classic one, which cannot be mixed: "+
+			"replace all recipients in one change, or generate a classic key with `age-keygen -pq=false`", postQuantum+1, classic+1)
+	}
 	if len(e.recipients) > 0 {
-		if _, err := age.Encrypt(io.Discard, e.recipients...); err != nil { // post-quantum and classic keys cannot be mixed
+		if _, err := age.Encrypt(io.Discard, e.recipients...); err != nil { // a key that parses can still be unusable
 			return nil, err
 		}
 	}
 	return e, nil
+}
+
+func isPostQuantum(r age.Recipient) bool {
+	_, is := r.(*age.HybridRecipient)
+	return is
 }
 
 // CheckRecipients returns the error that NewEncrypter would return for these recipients.

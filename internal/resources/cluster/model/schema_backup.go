@@ -30,8 +30,8 @@ func backupAttribute() schema.Attribute {
 		Attributes: map[string]schema.Attribute{
 			"destination": schema.StringAttribute{
 				Required: true,
-				MarkdownDescription: "`s3://BUCKET/PREFIX?region=REGION`, `s3://BUCKET/PREFIX?endpoint=https://HOST:PORT` for an S3-compatible server, " +
-					"`gs://BUCKET/PREFIX`, or `file:///DIRECTORY`. The directory must exist on every node, on external storage.",
+				MarkdownDescription: "`s3://BUCKET/PREFIX?region=REGION`, `s3://BUCKET/PREFIX?endpoint=https://HOST:PORT` for an S3-compatible server " +
+					"(with `&path_style=false` if it needs the bucket in the host name), `gs://BUCKET/PREFIX`, or `file:///DIRECTORY`. The directory must exist on every node, on external storage.",
 			},
 			"interval": schema.StringAttribute{
 				Optional: true, Computed: true, Default: stringdefault.StaticString(options.DefaultBackupInterval),

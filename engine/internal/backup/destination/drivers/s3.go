@@ -92,7 +92,7 @@ func newS3(cfg aws.Config, d options.Destination) *s3Bucket {
 		o.Region = cmp.Or(d.Region, cfg.Region, defaultRegion)
 		o.Retryer = retry.NewStandard(func(r *retry.StandardOptions) { r.MaxAttempts, r.Retryables = attempts, s3Retryables })
 		if d.Endpoint != "" {
-			o.BaseEndpoint, o.UsePathStyle = &d.Endpoint, true
+			o.BaseEndpoint, o.UsePathStyle = &d.Endpoint, !d.VirtualHosted
 			// Not all compatible servers support Amazon's newer checksums.
 			o.RequestChecksumCalculation = aws.RequestChecksumCalculationWhenRequired
 			o.ResponseChecksumValidation = aws.ResponseChecksumValidationWhenRequired
@@ -169,8 +169,11 @@ func (s *s3Bucket) convertError(err error) error {
 		return err
 	}
 	told := fmt.Errorf("the bucket %s returned %s: %s", s.bucket, answer.ErrorCode(), answer.ErrorMessage())
-	if answer.ErrorCode() == "NoSuchKey" {
+	switch answer.ErrorCode() {
+	case "NoSuchKey":
 		return fmt.Errorf("%w: %w", fs.ErrNotExist, told)
+	case "SecondLevelDomainForbidden", "PathStyleDomainForbidden": // Alibaba OSS and Tencent COS
+		return fmt.Errorf("%w (add path_style=false to the destination)", told)
 	}
 	return told
 }
