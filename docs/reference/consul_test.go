@@ -156,7 +156,7 @@ var consulAPI = []struct {
 }
 
 // ours are the endpoints below /v1 that Consul does not have.
-var ours = map[string]bool{"/v1/kv-history/": true, "/v1/kv-restore/": true, "/v1/kv-undo/": true, "/v1/kv-edit/": true, "/v1/agent/drain": true, "/v1/agent/findings": true, "/v1/agent/diagnostics": true, "/v1/operator/diagnostics/": true, "/v1/agent/usage": true, "/v1/operator/events": true, "/v1/operator/usage/servers": true, "/v1/operator/level": true, "/v1/operator/settings": true, "/v1/operator/setup": true, "/v1/operator/setup/restore": true,
+var ours = map[string]bool{"/v1/kv-history/": true, "/v1/kv-restore/": true, "/v1/kv-undo/": true, "/v1/kv-edit/": true, "/v1/agent/drain": true, "/v1/agent/findings": true, "/v1/agent/diagnostics": true, "/v1/operator/diagnostics/": true, "/v1/agent/usage": true, "/v1/operator/events": true, "/v1/operator/usage/servers": true, "/v1/operator/level": true, "/v1/operator/settings": true, "/v1/operator/setup": true, "/v1/operator/setup/restore": true, "/v1/snapshot/backups": true, "/v1/snapshot/backups/": true,
 	"/v1/operator/migration": true, "/v1/operator/migration/keys": true, "/v1/operator/migration/tables": true, "/v1/operator/migration/checksum": true,
 	"/v1/operator/migration/check": true, "/v1/operator/migration/changes": true, "/v1/operator/migration/complete": true, "/v1/operator/migration/move": true,
 	"/v1/agent/explain": true, "/v1/session/explain": true, "/v1/health/summary": true, "/v1/acl/revocations": true, "/v1/acl/revocation/": true,

@@ -17,15 +17,20 @@ import (
 // The caller must read the archive and close it. A read error means that the archive is incomplete, but io.EOF does not
 // prove that it is complete: verify it with CheckSnapshot.
 func (c *Client) Snapshot(ctx context.Context, o Read) (io.ReadCloser, Meta, error) {
-	resp, err := c.requestSnapshot(ctx, o)
+	resp, err := c.stream(ctx, snapshotRequest(o))
 	if err != nil {
 		return nil, Meta{}, err
 	}
 	return resp.Body, meta(resp.Header), nil
 }
 
-func (c *Client) requestSnapshot(ctx context.Context, o Read) (*http.Response, error) {
-	resp, err := c.do(ctx, request{method: http.MethodGet, path: "/v1/snapshot", query: o.query()})
+func snapshotRequest(o Read) request {
+	return request{method: http.MethodGet, path: "/v1/snapshot", query: o.query()}
+}
+
+// stream returns a successful response with its body unread.
+func (c *Client) stream(ctx context.Context, r request) (*http.Response, error) {
+	resp, err := c.do(ctx, r)
 	if err != nil {
 		return nil, err
 	}

@@ -38,11 +38,15 @@ type SnapshotDownload struct {
 
 // DownloadSnapshot requests a snapshot, as Snapshot does. The caller must close it.
 func (c *Client) DownloadSnapshot(ctx context.Context, o Read) (*SnapshotDownload, error) {
+	return c.download(ctx, snapshotRequest(o))
+}
+
+func (c *Client) download(ctx context.Context, r request) (*SnapshotDownload, error) {
 	d := &SnapshotDownload{client: c}
 	d.ctx, d.cancel = context.WithCancelCause(ctx)
 	d.silent = time.AfterFunc(snapshotIdleTimeout, func() { d.cancel(fmt.Errorf("the node sent no data for %v", snapshotIdleTimeout)) })
 	var err error
-	d.resp, err = c.requestSnapshot(d.ctx, o)
+	d.resp, err = c.stream(d.ctx, r)
 	if err != nil {
 		err = errors.Join(err, context.Cause(d.ctx))
 		d.Close()

@@ -9,6 +9,7 @@ import (
 	"io"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup/destination/drivers"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
@@ -91,4 +92,17 @@ func (n *Node) CheckRestore(ctx context.Context, r io.Reader, o contract.Restore
 		return n.backups.CheckRestore(ctx, r, o, n.setup)
 	}
 	return n.backups.CheckRestore(ctx, r, o, nil)
+}
+
+// TakeBackup implements wiring.Server.
+func (n *Node) TakeBackup(ctx context.Context, r api.BackupRequest, byOwner bool) (api.BackupTaken, error) {
+	return n.backups.Take(ctx, r, byOwner)
+}
+
+// ListBackups implements wiring.Server.
+func (n *Node) ListBackups(ctx context.Context) ([]api.BackupFile, error) { return n.backups.List(ctx) }
+
+// ReadBackup implements wiring.Server.
+func (n *Node) ReadBackup(ctx context.Context, name string, take func(io.Reader) error) error {
+	return n.backups.Read(ctx, name, take)
 }

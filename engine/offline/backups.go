@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
-	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -30,35 +29,38 @@ func Backups(ctx context.Context, b options.Backup, cluster, clusterID string) (
 		return nil, err
 	}
 	defer func() { _ = store.Close() }() // it was only read
-	files, err := store.List(ctx)
-	if err != nil {
-		return nil, err
-	}
 	prefix := ""
 	if cluster != "" {
 		prefix = backup.NamePrefix(cluster, clusterID)
 	}
-	var all []api.BackupFile
-	for _, f := range files {
-		if at, ok := backup.StartTimeInAnyLineage(prefix, f.Name); ok {
-			all = append(all, api.BackupFile{Name: f.Name, At: at, SizeBytes: f.Size})
-		}
+	return destination.Backups(ctx, store, prefix)
+}
+
+// ReadBackup copies the named archive from a destination to w.
+func ReadBackup(ctx context.Context, b options.Backup, name string, w io.Writer) error {
+	if strings.Contains(name, "/") {
+		return fmt.Errorf("%w: %q contains a slash, so it is not a backup name", ErrNoBackup, name)
 	}
-	slices.SortStableFunc(all, func(a, b api.BackupFile) int { return b.At.Compare(a.At) })
-	return all, nil
+	store, err := drivers.Open(ctx, b)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = store.Close() }() // it was only read
+	err = store.Read(ctx, name, func(r io.Reader) error {
+		_, err := io.Copy(w, r)
+		return err
+	})
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("%w: %w", ErrNoBackup, err)
+	}
+	return err
 }
 
-// FetchBackup downloads the named archive to a file, as SaveArchive does. It fails for an encrypted archive.
-func FetchBackup(ctx context.Context, b options.Backup, name, file string) (*ArchiveMeta, error) {
-	return fetchBackup(ctx, b, name, file, backup.Verify)
-}
-
-// FetchEncryptedBackup is FetchBackup for an archive that may be encrypted. The saved file stays encrypted. identity is
-// the text of an age identity file. If identity is empty, an encrypted archive is not verified, and its metadata is
-// nil.
-func FetchEncryptedBackup(ctx context.Context, b options.Backup, name, file, identity string) (*ArchiveMeta, error) {
-	return fetchBackup(ctx, b, name, file, func(r io.Reader) (*ArchiveMeta, error) {
-		plain, err := backupcrypt.Decrypt(r, backupcrypt.Identity(identity))
+// SaveBackup is SaveArchive for a backup that may be encrypted. The saved file stays encrypted. Without an identity, an encrypted
+// archive is not verified, and its metadata is nil.
+func SaveBackup(ctx context.Context, file string, identity backupcrypt.Identity, fill func(io.Writer) error) (*ArchiveMeta, error) {
+	verify := func(r io.Reader) (*ArchiveMeta, error) {
+		plain, err := backupcrypt.Decrypt(r, identity)
 		switch {
 		case errors.Is(err, backupcrypt.ErrNoIdentity):
 			return nil, nil
@@ -66,26 +68,6 @@ func FetchEncryptedBackup(ctx context.Context, b options.Backup, name, file, ide
 			return nil, err
 		}
 		return backup.Verify(plain)
-	})
-}
-
-func fetchBackup(ctx context.Context, b options.Backup, name, file string, verify func(io.Reader) (*ArchiveMeta, error)) (*ArchiveMeta, error) {
-	if strings.Contains(name, "/") {
-		return nil, fmt.Errorf("%w: %q contains a slash, so it is not a backup name", ErrNoBackup, name)
 	}
-	store, err := drivers.Open(ctx, b)
-	if err != nil {
-		return nil, err
-	}
-	defer func() { _ = store.Close() }() // it was only read
-	return destination.SaveArchive(ctx, file, verify, func(w io.Writer) error {
-		err := store.Read(ctx, name, func(r io.Reader) error {
-			_, err := io.Copy(w, r)
-			return err
-		})
-		if errors.Is(err, fs.ErrNotExist) {
-			return fmt.Errorf("%w: %w", ErrNoBackup, err)
-		}
-		return err
-	})
+	return destination.SaveArchive(ctx, file, verify, fill)
 }

@@ -42,33 +42,42 @@ resource "holdfast_snapshot" "before" {
 		return strings.Replace(config, "local:"+s.dir, "local:"+filepath.Join(dir, "typo"), 1)
 	}
 	const snapshot = "holdfast_snapshot.before"
-	holds := func(name string, keys int64) resource.TestCheckFunc {
-		return func(*terraform.State) error {
-			f, err := os.Open(filepath.Join(dir, "saved", name+".snap"))
-			if err != nil {
-				return err
-			}
-			defer func() { _ = f.Close() }() // it was only read
-			if _, err := backupcrypt.DecryptFile(f, backupcrypt.Identity("")); err == nil {
-				return errors.New("it is not encrypted")
-			}
-			plain, err := backupcrypt.Decrypt(f, backupcrypt.Identity(key.identity))
-			if err != nil {
-				return err
-			}
-			info, err := api.CheckSnapshot(plain)
-			if err == nil && info.Keys != keys {
-				err = fmt.Errorf("it has %d keys, not %d", info.Keys, keys)
-			}
+	holdsIn := func(file string, keys int64) error {
+		f, err := os.Open(file)
+		if err != nil {
 			return err
 		}
+		defer func() { _ = f.Close() }() // it was only read
+		if _, err := backupcrypt.DecryptFile(f, backupcrypt.Identity("")); err == nil {
+			return errors.New("it is not encrypted")
+		}
+		plain, err := backupcrypt.Decrypt(f, backupcrypt.Identity(key.identity))
+		if err != nil {
+			return err
+		}
+		info, err := api.CheckSnapshot(plain)
+		if err == nil && info.Keys != keys {
+			err = fmt.Errorf("it has %d keys, not %d", info.Keys, keys)
+		}
+		return err
+	}
+	holds := func(name string, keys int64) resource.TestCheckFunc {
+		return func(*terraform.State) error { return holdsIn(filepath.Join(dir, "saved", name+".snap"), keys) }
+	}
+	elsewhere := t.TempDir()
+	withFile := func(attribute string) string {
+		return regexp.MustCompile(`file +=.*`).ReplaceAllLiteralString(cfg("second", "info"), attribute)
+	}
+	holdsBackup := func(destination string) resource.TestCheckFunc {
+		return resource.ComposeAggregateTestCheckFunc(resource.TestCheckResourceAttr(snapshot, "keys", "9"),
+			resource.TestCheckResourceAttrWith(snapshot, "backup_name", func(name string) error { return holdsIn(filepath.Join(destination, name), 9) }))
 	}
 	resource.Test(t, resource.TestCase{
 		ProtoV6ProviderFactories: s.providers(),
 		CheckDestroy:             func(*terraform.State) error { return holds("second", 5)(nil) }, // it outlives the cluster
 		Steps: []resource.TestStep{{
 			Config:      strings.Replace(cfg("first", "info"), dir+"/saved", "s3://bucket", 1),
-			ExpectError: regexp.MustCompile("cannot be saved to a URL"),
+			ExpectError: regexp.MustCompile("Invalid destination"),
 		}, {
 			Config:      strings.Replace(cfg("first", "info"), "allow_new_cluster = true", "", 1),
 			ExpectError: regexp.MustCompile("the cluster does not exist"),
@@ -88,6 +97,12 @@ resource "holdfast_snapshot" "before" {
 			Config:           cfg("second", "info"),
 			ConfigPlanChecks: before(plancheck.ExpectResourceAction(snapshot, plancheck.ResourceActionNoop)),
 			Check:            holds("second", 5),
+		}, {
+			Config: withFile(""),
+			Check:  holdsBackup(dir),
+		}, {
+			Config: withFile(fmt.Sprintf("file = %q", "file://"+elsewhere)),
+			Check:  holdsBackup(elsewhere),
 		}},
 	})
 }

@@ -78,7 +78,8 @@ var commandRoutes = strings.Fields(`acl/bootstrap acl/login acl/logout acl/templ
 	agent/check/fail/ agent/check/pass/ agent/check/warn/ agent/drain agent/findings agent/force-leave/ agent/join/ agent/leave agent/maintenance
 	agent/reload agent/service/deregister/ agent/service/maintenance/ agent/token/ catalog/deregister event/fire/ kv/ kv-edit/ kv-restore/ kv-undo/
 	operator/keyring operator/level operator/migration operator/migration/changes operator/migration/check operator/migration/complete
-	operator/migration/move operator/raft/transfer-leader operator/setup operator/setup/restore session/destroy/ session/renew/ snapshot`)
+	operator/migration/move operator/raft/transfer-leader operator/setup operator/setup/restore session/destroy/ session/renew/ snapshot
+	snapshot/backups`)
 
 func TestEveryWriteHasARoundTrip(t *testing.T) {
 	table, err := os.ReadFile("../../engine/internal/endpoint/routes/testdata/routes.golden")

@@ -115,6 +115,7 @@ var untried = map[string]string{
 	"drill stall":                  "it needs the local platform, whose servers keep their addresses",
 	"keygen":                       "it uses no cluster",
 	"operator accept-journal-loss": onlyFiles,
+	"snapshot backup":              "it saves the archive of snapshot save, and needs a destination",
 	"snapshot fetch":               onlyBackups,
 	"snapshot inspect":             onlyBackups,
 	"snapshot list":                onlyBackups,

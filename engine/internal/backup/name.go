@@ -23,13 +23,15 @@ import (
 //	cluster  its ID  bootstrap recovery UTC
 //
 // The bootstrap is omitted if a version without lineages created the cluster, and the recovery if the cluster was never
-// recovered.
+// recovered. The time of a requested backup has milliseconds, so its name differs from that of a scheduled one that another
+// server starts in the same second. Parsing accepts a fraction that the layout lacks, also in release 0.6.0.
 const (
 	// Suffix is the file extension of an archive.
 	Suffix = ".snap"
 	// EncryptedSuffix follows Suffix if the archive is encrypted.
 	EncryptedSuffix = ".age"
 	timeInName      = "20060102T150405Z"
+	timeOfRequest   = "20060102T150405.000Z"
 )
 
 // NamePrefix returns the prefix that distinguishes a cluster's archives from those of other clusters.
@@ -64,6 +66,16 @@ func StartTimeInAnyLineage(prefix, name string) (begun time.Time, ok bool) {
 func Name(prefix string, begun time.Time) string {
 	return prefix + begun.UTC().Format(timeInName) + Suffix
 }
+
+// RequestedName is Name for a backup that a client has requested.
+func RequestedName(prefix string, begun time.Time) string {
+	return prefix + begun.UTC().Format(timeOfRequest) + Suffix
+}
+
+var requestedInName = regexp.MustCompile(`T\d{6}\.\d{3}Z\.snap(\.age)?$`)
+
+// IsRequested reports whether a name comes from RequestedName.
+func IsRequested(name string) bool { return requestedInName.MatchString(name) }
 
 // StartTime returns the start time in an archive's name. ok is false if name is not that of an archive with the given
 // prefix. An empty prefix matches any cluster.

@@ -67,7 +67,7 @@ func TestEveryAdministrativeRouteIsAudited(t *testing.T) {
 	actions := map[string]bool{}
 	for _, route := range routes.All() {
 		for _, method := range route.Methods {
-			if method == http.MethodGet && route.Path != "/v1/snapshot" || slices.ContainsFunc(dataRoutes, func(p string) bool { return strings.HasPrefix(route.Path, p) }) {
+			if method == http.MethodGet && route.Path != "/v1/snapshot" && route.Path != "/v1/snapshot/backups/" || slices.ContainsFunc(dataRoutes, func(p string) bool { return strings.HasPrefix(route.Path, p) }) {
 				continue
 			}
 			path := route.Path

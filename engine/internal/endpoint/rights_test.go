@@ -199,6 +199,7 @@ func TestRights(t *testing.T) {
 		{"PUT /v1/operator/migration/changes", "{}", "m", ""}, {"PUT /v1/operator/migration/complete", "{}", "m", ""},
 		{"GET /v1/operator/migration/move", "", "m", ""}, {"PUT /v1/operator/migration/move", "{}", "m", ""},
 		{"GET /v1/snapshot", "", "m", ""}, {"PUT /v1/snapshot", "x", "m", ""}, {"POST /v1/snapshot?dry-run", "x", "m", ""},
+		{"GET /v1/snapshot/backups", "", "rwm", ""}, {"PUT /v1/snapshot/backups", "", "wm", ""}, {"GET /v1/snapshot/backups/x", "", "m", ""},
 
 		{"PUT /v1/session/create", session, "wm", ""}, {"PUT /v1/session/destroy/$SESSION", "", "wm", ""}, {"PUT /v1/session/renew/$SESSION", "", "wm", ""},
 		{"GET /v1/session/info/$SESSION", "", "rwm", "$SESSION"}, {"GET /v1/session/node/n1", "", "rwm", "$SESSION"}, {"GET /v1/session/list", "", "rwm", "$SESSION"},

@@ -4,9 +4,13 @@
 package archive
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
+	"io"
+	"net/http"
 	"regexp"
 	"strings"
 
@@ -14,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 )
 
@@ -29,39 +34,100 @@ func (d *Destination) Define(flags *flag.FlagSet) {
 // Given reports whether -from is set.
 func (d *Destination) Given() bool { return d.from != "" }
 
-// List returns the backup destination and the backups that it contains, newest first. Without -from, a node names it.
-func (d *Destination) List(ctx context.Context, t *command.Target) (options.Backup, []api.BackupFile, error) {
-	b, cluster, clusterID := options.Backup{Destination: d.from}, "", ""
-	if d.from == "" {
-		c, bound, done, err := t.Client(ctx)
+// List returns the backups, newest first.
+func (d *Destination) List(ctx context.Context, t *command.Target) ([]api.BackupFile, error) {
+	if d.throughServer() {
+		var all []api.BackupFile
+		err := t.Call(ctx, func(ctx context.Context, c *api.Client) (err error) {
+			all, err = c.Backups(ctx)
+			return err
+		})
+		if !mayWorkDirectly(err) {
+			return all, err
+		}
+	}
+	at, err := d.locate(ctx, t)
+	if err != nil {
+		return nil, err
+	}
+	return offline.Backups(ctx, at.Backup, at.cluster, at.clusterID)
+}
+
+// Fetch downloads a backup to a file, as offline.SaveBackup does.
+func (d *Destination) Fetch(ctx context.Context, t *command.Target, name, file string, id backupcrypt.Identity) (*offline.ArchiveMeta, error) {
+	var refusal error
+	if d.throughServer() && !strings.Contains(name, "/") { // offline.ReadBackup refuses a path
+		c, _, done, err := t.Client(ctx)
 		if err != nil {
-			return b, nil, err
+			return nil, err
 		}
 		defer done()
-		is, err := c.Stores(bound)
+		m, err := offline.SaveBackup(ctx, file, id, func(w io.Writer) error { return c.FetchBackup(ctx, name, w) })
+		if !mayWorkDirectly(err) {
+			return m, err
+		}
+		refusal = err
+	}
+	at, err := d.locate(ctx, t)
+	if err != nil {
+		return nil, errors.Join(refusal, err)
+	}
+	m, err := offline.SaveBackup(ctx, file, id, func(w io.Writer) error { return offline.ReadBackup(ctx, at.Backup, name, w) })
+	if err != nil && refusal != nil {
+		return nil, fmt.Errorf("%w; and with this machine's credentials: %w", refusal, err)
+	}
+	return m, err
+}
+
+// throughServer reports whether a server accesses the destination, with its own credentials.
+func (d *Destination) throughServer() bool { return d.from == "" && d.credentials == "" }
+
+// mayWorkDirectly reports whether this machine's credentials may succeed where a server has refused: the server is of the
+// previous release, the token may only learn the destination, or the backup is another cluster's.
+func mayWorkDirectly(err error) bool {
+	e, refused := errors.AsType[*api.Error](err)
+	return errors.Is(err, api.ErrBackupsUnsupported) || (refused && (e.Status == http.StatusForbidden || e.Status == http.StatusNotFound))
+}
+
+// A place is a destination, and the cluster whose backups are wanted. cluster is empty for all clusters.
+type place struct {
+	options.Backup
+	cluster, clusterID string
+}
+
+// locate returns the destination for direct access. Without -from, a node names it.
+func (d *Destination) locate(ctx context.Context, t *command.Target) (at place, err error) {
+	at.Destination = d.from
+	if d.from == "" {
+		err := t.Call(ctx, func(ctx context.Context, c *api.Client) (err error) {
+			at, err = placeOf(ctx, c)
+			return err
+		})
 		if err != nil {
-			return b, nil, err
+			return at, err
 		}
-		if is.Backup == nil && len(is.Stores) == 0 {
-			return b, nil, fmt.Errorf("the node %s does not know where the backups are: specify a running server with -http-addr, or a destination with -from", is.Node)
-		}
-		if is.Backup == nil {
-			return b, nil, fmt.Errorf("the cluster %s has no scheduled backups: set backup in its configuration, or specify a destination with -from", is.Cluster)
-		}
-		if health.DestinationWithheld(is.Backup) {
-			return b, nil, command.Refuse("the node "+is.Node+" withholds the destination of its backups",
-				"Use a token with operator:read, or specify the destination with -from.")
-		}
-		b.Destination, b.CredentialsFile, cluster, clusterID = is.Backup.Destination, is.Backup.CredentialsFile, is.Cluster, is.ClusterID
 	}
-	if d.credentials != "" {
-		b.CredentialsFile = d.credentials
+	at.CredentialsFile = cmp.Or(d.credentials, at.CredentialsFile)
+	if _, refused := options.ParseDestination(at.Destination); refused != nil {
+		return at, command.Usage("-from: %s. %s", refused.Why, refused.Next)
 	}
-	if _, refused := options.ParseDestination(b.Destination); refused != nil {
-		return b, nil, command.Usage("-from: %s. %s", refused.Why, refused.Next)
+	return at, nil
+}
+
+func placeOf(ctx context.Context, c *api.Client) (place, error) {
+	is, err := c.Stores(ctx)
+	switch {
+	case err != nil:
+		return place{}, err
+	case is.Backup == nil && len(is.Stores) == 0:
+		return place{}, fmt.Errorf("the node %s does not know where the backups are: specify a running server with -http-addr, or a destination with -from", is.Node)
+	case is.Backup == nil:
+		return place{}, fmt.Errorf("the cluster %s has no scheduled backups: set backup in its configuration, or specify a destination with -from", is.Cluster)
+	case health.DestinationWithheld(is.Backup):
+		return place{}, command.Refuse("the node "+is.Node+" withholds the destination of its backups",
+			"Use a token with operator:read, or specify the destination with -from.")
 	}
-	all, err := offline.Backups(ctx, b, cluster, clusterID)
-	return b, all, err
+	return place{options.Backup{Destination: is.Backup.Destination, CredentialsFile: is.Backup.CredentialsFile}, is.Cluster, is.ClusterID}, nil
 }
 
 // recoveryInName matches the part of a backup's name that changes with a recovery.

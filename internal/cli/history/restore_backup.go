@@ -68,7 +68,7 @@ func (f *backupFlags) fetch(ctx context.Context, t *command.Target, point api.KV
 	if err != nil {
 		return "", err
 	}
-	destination, all, err := f.destination.List(ctx, t)
+	all, err := f.destination.List(ctx, t)
 	if err != nil {
 		return "", err
 	}
@@ -84,7 +84,7 @@ func (f *backupFlags) fetch(ctx context.Context, t *command.Target, point api.KV
 		return "", fmt.Errorf("%w; download it with holdfast snapshot fetch, and use -from-snapshot", err)
 	}
 	file := filepath.Join(dir, name)
-	_, err = offline.FetchEncryptedBackup(ctx, destination, name, file, string(id))
+	_, err = f.destination.Fetch(ctx, t, name, file, id)
 	return file, err
 }
 

@@ -5,6 +5,7 @@ package snapshot
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"time"
@@ -13,17 +14,54 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/offline"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/archive"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
 )
 
-const backupsHelp = `Without -from, the backup destination is read from a node; with -from, no node is needed. This
-command accesses the destination directly, so run it on a node or with credentials for the
-destination.
+const backupsHelp = `A server accesses the destination, so this machine needs no credentials for it. With -from or
+-credentials-file, or if the server refuses, the command accesses it directly. With -from, no node is
+needed.
 `
+
+var snapshotBackupCommand = command.Command{
+	Synopsis: "Take a backup at the cluster's destination",
+	Usage:    "[options]",
+	Help: `Makes a server write a backup to backup.destination now, with the server's credentials and the
+cluster's recipients. The backup includes every previously acknowledged write, and the command returns
+once the server has verified it. It does not move the schedule, and expires with the scheduled backup
+before it. With ACLs, the token needs operator:write.
+
+  $ holdfast snapshot backup
+  $ holdfast snapshot backup -json`,
+	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
+		target := command.NewTarget(env, flags)
+		asJSON := flags.Bool("json", false, "print JSON")
+		return command.WithoutArgs(func(ctx context.Context) error { return takeBackup(ctx, target, *asJSON) })
+	},
+}
+
+func takeBackup(ctx context.Context, target *command.Target, asJSON bool) error {
+	c, _, done, err := target.Client(ctx) // the duration grows with the data
+	if err != nil {
+		return err
+	}
+	defer done()
+	taken, err := c.TakeBackup(ctx, api.BackupRequest{})
+	switch {
+	case errors.Is(err, api.ErrBackupsUnsupported):
+		return command.Refuse(err.Error(), "Save a file with holdfast snapshot save.")
+	case err != nil:
+		return err
+	case asJSON:
+		return command.PrintJSON(target.Env.Stdout, taken)
+	}
+	printable.Fprintf(target.Env.Stdout, "Saved and verified %s to index %d\n", taken.Name, taken.Index)
+	return nil
+}
 
 var snapshotListCommand = command.Command{
 	Synopsis: "List the backups of a cluster",
 	Usage:    "[options]",
-	Help: `Lists the cluster's scheduled backups, newest first.
+	Help: `Lists the cluster's backups, newest first.
 
 ` + backupsHelp + `
   $ holdfast snapshot list
@@ -67,7 +105,7 @@ func (o *backupFiles) define(env *command.Env, flags *flag.FlagSet) {
 }
 
 func (o *backupFiles) list(ctx context.Context) error {
-	_, all, err := o.destination.List(ctx, &o.Target)
+	all, err := o.destination.List(ctx, &o.Target)
 	if err != nil {
 		return err
 	}
@@ -92,18 +130,19 @@ func (o *backupFiles) fetch(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
-	b, all, err := o.destination.List(ctx, &o.Target)
-	if err != nil {
-		return err
-	}
 	name := args[0]
 	if len(args) == 1 {
-		if name, err = archive.Latest(all); err != nil {
+		all, err := o.destination.List(ctx, &o.Target)
+		if err != nil {
+			return err
+		}
+		name, err = archive.Latest(all)
+		if err != nil {
 			return err
 		}
 	}
 	m, err := untilInterrupted(ctx, func(ctx context.Context) (*offline.ArchiveMeta, error) {
-		return offline.FetchEncryptedBackup(ctx, b, name, args[len(args)-1], string(id))
+		return o.destination.Fetch(ctx, &o.Target, name, args[len(args)-1], id)
 	})
 	if err != nil {
 		return err

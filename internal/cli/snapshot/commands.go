@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package snapshot implements `holdfast snapshot`: saving, inspecting, verifying, restoring and salvaging snapshots, and
-// retrieving scheduled backups.
+// taking and retrieving backups.
 package snapshot
 
 import "github.com/holdfastdb/terraform-provider-holdfast/internal/command"
@@ -11,6 +11,7 @@ import "github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 func Commands() command.Set {
 	return command.Set{
 		"snapshot":         {Synopsis: "Save, inspect and restore snapshots", Help: snapshotHelp},
+		"snapshot backup":  snapshotBackupCommand,
 		"snapshot fetch":   snapshotFetchCommand,
 		"snapshot inspect": snapshotInspectCommand,
 		"snapshot list":    snapshotListCommand,

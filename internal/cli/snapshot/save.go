@@ -125,7 +125,7 @@ func (o *snapshotSave) defaultRecipients(download *api.SnapshotDownload, file st
 // checkLocal refuses a URL as the file to write.
 func checkLocal(file string) error {
 	if strings.Contains(file, "://") {
-		return command.Usage("FILE must be a path on this machine, not a URL: upload the file afterwards, or schedule backups with backup.destination")
+		return command.Usage("FILE must be a path on this machine, not a URL: holdfast snapshot backup writes to the cluster's backup.destination")
 	}
 	return nil
 }

@@ -23,7 +23,8 @@ const snapshotHelp = `Save, inspect and restore snapshots of a cluster's data.
   $ holdfast snapshot inspect backup.snap
   $ holdfast snapshot verify backup.snap
   $ holdfast snapshot restore backup.snap
-  $ holdfast snapshot list                  (scheduled backups)
+  $ holdfast snapshot backup                (to the cluster's backup destination)
+  $ holdfast snapshot list                  (the backups there)
   $ holdfast snapshot fetch backup.snap     (the newest of them)`
 
 var snapshotVerifyCommand = command.Command{

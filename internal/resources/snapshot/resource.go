@@ -1,15 +1,16 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package snapshot implements the resource holdfast_snapshot. Whenever its triggers change, it saves all keys of a
-// cluster to a file on the machine that runs Terraform. It is meant for a snapshot before an upgrade, with the cluster
-// resource depending on it.
+// Package snapshot implements the resource holdfast_snapshot. Whenever its triggers change, it saves all keys of a cluster:
+// to a file on the machine that runs Terraform, or through a server to a backup destination. It is meant for a snapshot before
+// a change, with the cluster resource depending on it.
 //
 // Once saved, the file belongs to the user. The provider never deletes it, and does not save a new one just because the
 // file is missing, as it is when Terraform runs on another machine.
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -28,6 +29,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
@@ -41,8 +43,9 @@ const locateTimeout = time.Minute
 type Resource struct{ env *env.Env }
 
 var (
-	_ resource.ResourceWithConfigure  = (*Resource)(nil)
-	_ resource.ResourceWithModifyPlan = (*Resource)(nil)
+	_ resource.ResourceWithConfigure      = (*Resource)(nil)
+	_ resource.ResourceWithModifyPlan     = (*Resource)(nil)
+	_ resource.ResourceWithValidateConfig = (*Resource)(nil)
 )
 
 // New returns the resource.
@@ -57,12 +60,18 @@ type model struct {
 	Triggers   types.Map    `tfsdk:"triggers"`
 	AllowNew   types.Bool   `tfsdk:"allow_new_cluster"`
 	SnapshotID types.String `tfsdk:"snapshot_id"`
+	BackupName types.String `tfsdk:"backup_name"`
 	Created    types.String `tfsdk:"created"`
 	Index      types.Int64  `tfsdk:"index"`
 	Keys       types.Int64  `tfsdk:"keys"`
 }
 
 func (m *model) target() env.Target { return env.Target{Location: m.Location, Endpoints: m.Endpoints} }
+
+// isBackup reports whether a server writes the snapshot to a destination. It is false while file is unknown.
+func (m *model) isBackup() bool {
+	return m.File.IsNull() || options.IsRestoreSource(m.File.ValueString())
+}
 
 // Metadata implements resource.Resource.
 func (r *Resource) Metadata(_ context.Context, req resource.MetadataRequest, resp *resource.MetadataResponse) {
@@ -72,6 +81,18 @@ func (r *Resource) Metadata(_ context.Context, req resource.MetadataRequest, res
 // Configure implements resource.ResourceWithConfigure.
 func (r *Resource) Configure(_ context.Context, req resource.ConfigureRequest, resp *resource.ConfigureResponse) {
 	r.env = env.Of(req.ProviderData, &resp.Diagnostics)
+}
+
+// ValidateConfig implements resource.ResourceWithValidateConfig.
+func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
+	var m model
+	resp.Diagnostics.Append(req.Config.Get(ctx, &m)...)
+	if resp.Diagnostics.HasError() || !m.isBackup() {
+		return
+	}
+	if p := m.checkBackup(); p != nil {
+		resp.Diagnostics.Append(diags.Error(*p))
+	}
 }
 
 // ModifyPlan implements resource.ResourceWithModifyPlan. It keeps the computed attributes unless a new snapshot is
@@ -97,6 +118,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		return
 	}
 	m.SnapshotID, m.Created, m.Index, m.Keys = was.SnapshotID, was.Created, was.Index, was.Keys
+	m.BackupName = was.BackupName
 	resp.Diagnostics.Append(resp.Plan.Set(ctx, &m)...)
 }
 
@@ -108,7 +130,7 @@ func (m *model) needsSnapshot(was *model) bool {
 // overwriteWarning warns if a new snapshot replaces the previous one. After a failed upgrade, taking the change back would
 // otherwise silently replace the snapshot from before the upgrade.
 func (m *model) overwriteWarning(was *model) diag.Diagnostics {
-	if was.SnapshotID.IsNull() || !m.File.Equal(was.File) {
+	if was.SnapshotID.IsNull() || m.isBackup() || !m.File.Equal(was.File) {
 		return nil
 	}
 	return diag.Diagnostics{diags.Warning(problem.Error{Field: "file", What: "The new snapshot replaces the previous one",
@@ -154,6 +176,7 @@ func (r *Resource) save(ctx context.Context, m *model, isNew bool, ds *diag.Diag
 		return
 	}
 	m.SnapshotID, m.Created, m.Index, m.Keys = types.StringNull(), types.StringNull(), types.Int64Null(), types.Int64Null()
+	m.BackupName = types.StringNull()
 	looking, cancel := context.WithTimeout(ctx, locateTimeout)
 	defer cancel()
 	c, err := r.client(looking, m)
@@ -162,11 +185,19 @@ func (r *Resource) save(ctx context.Context, m *model, isNew bool, ds *diag.Diag
 		return
 	}
 	var info api.SnapshotInfo
-	if err == nil {
+	switch {
+	case err != nil:
+	case m.isBackup():
+		var taken api.BackupTaken
+		taken, err = takeBackup(ctx, c, api.BackupRequest{Destination: m.File.ValueString(), Recipients: recipients})
+		info = api.SnapshotInfo{ID: taken.ID, Created: taken.At, Index: taken.Index, Keys: taken.Keys}
+		m.BackupName = types.StringValue(taken.Name)
+	default:
 		info, err = save(ctx, c, m.Partition.ValueString(), m.File.ValueString(), recipients)
 	}
 	if err != nil {
-		p := problem.From("The snapshot could not be saved", fmt.Errorf("%s: %w", m.File.ValueString(), r.env.Explain(m.target(), err)), "")
+		where := cmp.Or(m.File.ValueString(), "backup.destination")
+		p := problem.From("The snapshot could not be saved", fmt.Errorf("%s: %w", where, r.env.Explain(m.target(), err)), "")
 		p.Next = strings.TrimSpace(p.Next + " Changes that depend on the snapshot were not applied.")
 		ds.Append(diags.Error(p))
 		return
@@ -209,9 +240,9 @@ func (r *Resource) client(ctx context.Context, m *model) (*api.Client, error) {
 // Schema implements resource.Resource.
 func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *resource.SchemaResponse) {
 	resp.Schema = schema.Schema{
-		MarkdownDescription: "A snapshot file of a cluster, saved and verified without blocking writes whenever `triggers` changes. To save one before " +
-			"the cluster changes, add this resource to the cluster's `depends_on`.\n\nThe file is encrypted if the cluster's backups are, and is otherwise as sensitive " +
-			"as the data. Terraform never deletes it, even on destroy. For regular backups, use [scheduled " +
+		MarkdownDescription: "A snapshot of a cluster, saved and verified without blocking writes whenever `triggers` changes. To save one before " +
+			"the cluster changes, add this resource to the cluster's `depends_on`, as in a [pipeline](../guides/pipeline.md).\n\nIt is encrypted if the " +
+			"cluster's backups are, and is otherwise as sensitive as the data. Terraform never deletes it, even on destroy. For regular backups, use [scheduled " +
 			"backups](../guides/backup.md).",
 		Attributes: map[string]schema.Attribute{
 			"location": schema.StringAttribute{
@@ -226,15 +257,17 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 				Validators:          []validator.Map{mapvalidator.SizeAtLeast(1)},
 			},
 			"file": schema.StringAttribute{
-				Required: true, Validators: []validator.String{stringvalidator.LengthAtLeast(1), localPath{}},
-				MarkdownDescription: "Path of the file on the machine that runs Terraform. An existing file is replaced once the new one is complete, and " +
+				Optional: true, Validators: []validator.String{stringvalidator.LengthAtLeast(1)},
+				MarkdownDescription: "Where to save it. Default: the cluster's `backup.destination`, where it [expires](../reference/backups.md#retention) with the scheduled backups.\n" +
+					"  - A URL as in `backup.destination`: a server writes the file with its own credentials, and names it. Any other than the cluster's needs `location`, and no `api.token`.\n" +
+					"  - A path on the machine that runs Terraform: an existing file is replaced once the new one is complete, and " +
 					"the plan warns if that is the previous snapshot. To keep each, include the trigger values in the name: `\"before-${var.holdfast_version}.snap\"`.",
 			},
 			"partition": schema.StringAttribute{
-				Optional: true, Validators: []validator.String{stringvalidator.LengthAtLeast(1)}, MarkdownDescription: "The one partition to save. Default: all.",
+				Optional: true, Validators: []validator.String{stringvalidator.LengthAtLeast(1)}, MarkdownDescription: "The one partition to save, if `file` is a path. Default: all.",
 			},
 			"recipients": recipientsAttribute("Encrypt the file to these [age](../guides/backup.md#encryption) public keys. No plaintext is written to the disk. " +
-				"Default: the cluster's `backup.recipients`."),
+				"Default: the cluster's `backup.recipients`, which always apply at its own destination."),
 			"allow_new_cluster": schema.BoolAttribute{
 				Optional: true,
 				MarkdownDescription: "Set to `true` if the apply that creates this resource may also create the cluster at `location`. That first apply then saves nothing " +
@@ -245,6 +278,7 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 				MarkdownDescription: "Arbitrary values. A change to them, or to `file`, `partition` or `recipients`, saves a new snapshot.",
 			},
 			"snapshot_id": schema.StringAttribute{Computed: true, MarkdownDescription: "ID of the newest snapshot, as `holdfast snapshot inspect` shows it. Null while nothing was saved."},
+			"backup_name": schema.StringAttribute{Computed: true, MarkdownDescription: "Its name at the destination, for `holdfast snapshot fetch` and `restore_from`. Null if `file` is a path."},
 			"created":     schema.StringAttribute{Computed: true, MarkdownDescription: "When it was saved, in RFC 3339."},
 			"index":       schema.Int64Attribute{Computed: true, MarkdownDescription: "Index of the newest write in it, in the first partition."},
 			"keys":        schema.Int64Attribute{Computed: true, MarkdownDescription: "Number of keys in it."},
@@ -276,22 +310,5 @@ func (recipients) ValidateList(_ context.Context, req validator.ListRequest, res
 	}
 	if err := backupcrypt.CheckRecipients(keys); err != nil {
 		resp.Diagnostics.AddAttributeError(req.Path, "Invalid recipients", fmt.Sprintf("%s: %v.", req.Path, err))
-	}
-}
-
-// localPath refuses a URL, which would be taken for a path below a directory such as "s3:".
-type localPath struct{}
-
-func (localPath) Description(context.Context) string {
-	return "a path on the machine that runs Terraform"
-}
-
-func (v localPath) MarkdownDescription(ctx context.Context) string { return v.Description(ctx) }
-
-func (localPath) ValidateString(_ context.Context, req validator.StringRequest, resp *validator.StringResponse) {
-	if strings.Contains(req.ConfigValue.ValueString(), "://") {
-		resp.Diagnostics.Append(diags.Error(problem.Error{Field: "file", What: "A snapshot cannot be saved to a URL",
-			Why:  "file must be a path on the machine that runs Terraform",
-			Next: "Upload the file with another resource, or schedule backups with the cluster's backup.destination."}))
 	}
 }

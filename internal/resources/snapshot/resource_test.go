@@ -70,6 +70,37 @@ func TestPlanWarnsOfOverwrite(t *testing.T) {
 	}
 }
 
+func TestValidateBackup(t *testing.T) {
+	path, bucket := types.StringValue("a.snap"), types.StringValue("s3://backups/orders?region=eu-central-1")
+	for name, tc := range map[string]struct {
+		file                           types.String
+		partition, recipients, refused bool
+	}{
+		"the cluster's destination":     {},
+		"a bucket":                      {file: bucket, recipients: true},
+		"a path":                        {file: path, partition: true, recipients: true},
+		"an unknown file":               {file: types.StringUnknown(), partition: true, recipients: true},
+		"one partition as a backup":     {file: bucket, partition: true, refused: true},
+		"recipients at its destination": {recipients: true, refused: true},
+		"the name of an object":         {file: types.StringValue("s3://backups/before.snap"), refused: true},
+		"a URL that is no destination":  {file: types.StringValue("https://example.com/backups"), refused: true},
+	} {
+		m := configured("http://127.0.0.1:8500", "")
+		m.File = tc.file
+		if tc.partition {
+			m.Partition = types.StringValue("p2")
+		}
+		if tc.recipients {
+			m.Recipients = types.ListValueMust(types.StringType, []attr.Value{types.StringValue("age1")})
+		}
+		var resp resource.ValidateConfigResponse
+		(&Resource{}).ValidateConfig(t.Context(), resource.ValidateConfigRequest{Config: tfsdk.Config(stateOf(t, m))}, &resp)
+		if resp.Diagnostics.HasError() != tc.refused {
+			t.Errorf("%s: got %v", name, resp.Diagnostics)
+		}
+	}
+}
+
 // It fails if save ignores the recipients of the cluster's backups.
 func TestSaveEncryptsLikeBackups(t *testing.T) {
 	ofCluster, err := age.GenerateX25519Identity()

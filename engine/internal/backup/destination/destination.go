@@ -15,7 +15,9 @@ import (
 	"context"
 	"errors"
 	"io"
+	"slices"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 )
 
@@ -40,6 +42,22 @@ type Store interface {
 type File struct {
 	Name string
 	Size int64
+}
+
+// Backups lists the backups in a store, newest first. prefix is a backup.NamePrefix, or empty for those of all clusters.
+func Backups(ctx context.Context, s Store, prefix string) ([]api.BackupFile, error) {
+	files, err := s.List(ctx)
+	if err != nil {
+		return nil, err
+	}
+	all := []api.BackupFile{}
+	for _, f := range files {
+		if at, ok := backup.StartTimeInAnyLineage(prefix, f.Name); ok {
+			all = append(all, api.BackupFile{Name: f.Name, At: at, SizeBytes: f.Size})
+		}
+	}
+	slices.SortStableFunc(all, func(a, b api.BackupFile) int { return b.At.Compare(a.At) })
+	return all, nil
 }
 
 // ErrUnverified is returned by Store.Write for a file that exists although it was not checked.

@@ -35,6 +35,8 @@ var (
 	ErrLevel = fmt.Errorf("%w: the format level is too low", ErrRefused)
 	// ErrBadArchive means that a snapshot is corrupt or has an unsupported version.
 	ErrBadArchive = errors.New("the snapshot cannot be used")
+	// ErrNoBackup means that the cluster's destination has no backup of this cluster with the given name.
+	ErrNoBackup = errors.New("no such backup")
 	// ErrCutOff means that the remaining pages of a list are no longer available.
 	ErrCutOff = errors.New("the list was truncated")
 	// ErrNoSession means that the session does not exist or has been invalidated.

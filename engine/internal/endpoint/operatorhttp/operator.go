@@ -70,6 +70,14 @@ type Backend interface {
 
 	// CheckRestore reads an archive and returns the error with which Restore would refuse it now. It changes no data.
 	CheckRestore(ctx context.Context, archive io.Reader, o contract.RestoreOptions) error
+
+	// TakeBackup writes a backup to a destination and verifies it. Unless byOwner is set, it denies any destination but the
+	// cluster's own.
+	TakeBackup(ctx context.Context, r api.BackupRequest, byOwner bool) (api.BackupTaken, error)
+	// ListBackups returns the cluster's backups at its destination, newest first.
+	ListBackups(ctx context.Context) ([]api.BackupFile, error)
+	// ReadBackup passes one of those backups to take, or returns ErrNoBackup.
+	ReadBackup(ctx context.Context, name string, take func(io.Reader) error) error
 }
 
 // Config configures the endpoints. wiring.Config describes the fields of the same names.

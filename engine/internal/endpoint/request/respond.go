@@ -107,7 +107,7 @@ func (n *Node) WriteError(w http.ResponseWriter, err error) {
 		Fail(w, http.StatusServiceUnavailable, err.Error())
 	case errors.Is(err, contract.ErrNoLeader):
 		Fail(w, http.StatusInternalServerError, contract.ErrNoLeader.Error()) // clients compare the text
-	case errors.Is(err, contract.ErrNoPartition):
+	case errors.Is(err, contract.ErrNoPartition), errors.Is(err, contract.ErrNoBackup):
 		Fail(w, http.StatusNotFound, err.Error())
 	case errors.Is(err, contract.ErrRefused):
 		Fail(w, http.StatusConflict, err.Error())

@@ -128,6 +128,8 @@ func (e Endpoints) table() []route {
 		{"/v1/session/explain", "GET", e.Explain.Lock, authz.PerLock, authz.AwaitNever, sessionLists, nil},
 		{"/v1/txn", "PUT", kv.Txn, authz.PerTxnOp, authz.AwaitNever, clusterData | routeattr.Fast | routeattr.Txn, nil},
 		{"/v1/snapshot", "GET,PUT,POST", operator.Snapshot, authz.ACLWriteRight, authz.AwaitUnlessStale, routeattr.SetupWrites | routeattr.Archive | routeattr.Stream, actions{"GET": "snapshot.save", "PUT": "snapshot.restore", "POST": "snapshot.check"}}, // contains every key and token
+		{"/v1/snapshot/backups", "GET,PUT", operator.Backups, authz.OperatorRight, authz.AwaitAlways, routeattr.Lengthy | routeattr.Stream, actions{"PUT": "backup.take"}},
+		{"/v1/snapshot/backups/", "GET", operator.Backup, authz.ACLWriteRight, authz.AwaitAlways, routeattr.Archive | routeattr.Stream, actions{"GET": "backup.fetch"}},
 
 		{"/v1/agent/self", "GET", agent.Self, authz.AgentRight, authz.AwaitNever, nodeAdmin | routeattr.Unlimited, nil},
 		{membersPath, "GET", agent.Members, authz.PerNode, authz.AwaitNever, nodeAdmin | routeattr.Unlimited, nil},

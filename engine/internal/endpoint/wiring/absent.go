@@ -109,6 +109,18 @@ func (Absent) CheckRestore(context.Context, io.Reader, contract.RestoreOptions) 
 	return ErrNotServer
 }
 
+func (Absent) TakeBackup(context.Context, api.BackupRequest, bool) (api.BackupTaken, error) {
+	return api.BackupTaken{}, ErrNotServer
+}
+
+func (Absent) ListBackups(context.Context) ([]api.BackupFile, error) {
+	return nil, ErrNotServer
+}
+
+func (Absent) ReadBackup(context.Context, string, func(io.Reader) error) error {
+	return ErrNotServer
+}
+
 func (Absent) Setup(context.Context) (api.Setup, error) {
 	return api.Setup{}, ErrNotServer
 }

@@ -92,15 +92,7 @@ func (bs *Backups) Schedule(b options.Backup) {
 	if b.Destination == "" {
 		return
 	}
-	a := agent.New(agent.Config{
-		Options:     b,
-		Open:        func(ctx context.Context) (destination.Store, error) { return bs.opts.OpenDestination(ctx, b) },
-		Prefix:      bs.opts.Prefix,
-		Leads:       bs.leads,
-		Save:        bs.saveTo,
-		Withdrawals: bs.withdrawals,
-		Logger:      bs.opts.Logger.Named("backup"),
-	})
+	a := bs.newAgent(b)
 	ctx, cancel := context.WithCancel(context.Background())
 	done := make(chan struct{}) // closed when the agent has exited
 	go func() {
@@ -121,6 +113,18 @@ func (bs *Backups) Schedule(b options.Backup) {
 		case <-time.After(stopTimeout): // a call hangs in the kernel: do not wait for the destination's disk
 		}
 	}})
+}
+
+func (bs *Backups) newAgent(b options.Backup) *agent.Agent {
+	return agent.New(agent.Config{
+		Options:     b,
+		Open:        func(ctx context.Context) (destination.Store, error) { return bs.opts.OpenDestination(ctx, b) },
+		Prefix:      bs.opts.Prefix,
+		Leads:       bs.leads,
+		Save:        bs.saveTo,
+		Withdrawals: bs.withdrawals,
+		Logger:      bs.opts.Logger.Named("backup"),
+	})
 }
 
 // stopTimeout is how long an agent may take to exit.

@@ -160,6 +160,18 @@ func (backend) CheckRestore(context.Context, io.Reader, contract.RestoreOptions)
 	return contract.ErrNoLeader
 }
 
+func (backend) TakeBackup(context.Context, api.BackupRequest, bool) (api.BackupTaken, error) {
+	return api.BackupTaken{}, contract.ErrNoLeader
+}
+
+func (backend) ListBackups(context.Context) ([]api.BackupFile, error) {
+	return nil, contract.ErrNoLeader
+}
+
+func (backend) ReadBackup(context.Context, string, func(io.Reader) error) error {
+	return contract.ErrNoLeader
+}
+
 func (backend) Setup(context.Context) (api.Setup, error) { return api.Setup{}, contract.ErrNoLeader }
 
 func (backend) RestoreBackup(context.Context, api.BackupRestore) (api.BackupRestored, error) {

@@ -12,6 +12,9 @@
 // backups are deleted only after a new one was read back and verified, so the last good one is kept. An encrypted
 // backup is verified with its file key, which stays in memory until then.
 //
+// A requested backup ([Agent.Take]) neither moves the schedule nor counts toward the number of retained backups, so frequent
+// requests cannot displace older backups. It expires with the scheduled ones that precede it.
+//
 // # Limits
 //
 // The agent has no persistent state. A deposed leader and its successor may both take a backup; each archive is
@@ -236,7 +239,7 @@ func (a *Agent) retain(ctx context.Context, store destination.Store, made Archiv
 // next returns the time at which the next regular backup is due.
 func (a *Agent) next(all []Archive) time.Time {
 	every := a.cfg.Options.Every()
-	all = slices.DeleteFunc(slices.Clone(all), func(k Archive) bool { return k.Name == a.extra.Name })
+	all = slices.DeleteFunc(slices.Clone(all), func(k Archive) bool { return k.Name == a.extra.Name || backup.IsRequested(k.Name) })
 	if a.cfg.Options.Recipients != "" { // the first encrypted backup is due immediately
 		all = slices.DeleteFunc(all, func(k Archive) bool { return !strings.HasSuffix(k.Name, backup.EncryptedSuffix) })
 	}

@@ -197,6 +197,30 @@ func TestLeaderBacksUp(t *testing.T) {
 	})
 }
 
+// It fails if requested backups move the schedule, count toward the retention, or never expire.
+func TestRequestedBackups(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster(t, options.Backup{Interval: "1h", RetainCount: 2})
+		c.lead(0)
+		for range 3 {
+			c.after(19 * time.Minute)
+			made, meta, err := c.agents[1].Take(t.Context())
+			if err != nil || meta.Cluster != "c" || c.agents[1].Status().Last.Name != made.Name {
+				t.Fatalf("a follower took %+v: %v", made, err)
+			}
+			if at, ok := backup.StartTime("c-1-", made.Name); !ok || !at.Equal(made.Begun) {
+				t.Errorf("%s is dated %v, want %v", made.Name, at, made.Begun)
+			}
+		}
+		if n := c.after(4 * time.Minute); n != 5 {
+			t.Errorf("after an hour: %v, want two scheduled and three requested backups", c.shelf.names())
+		}
+		if n := c.after(2 * time.Hour); n != 2 || slices.ContainsFunc(c.shelf.names(), backup.IsRequested) {
+			t.Errorf("after three hours: %v, want two scheduled backups", c.shelf.names())
+		}
+	})
+}
+
 func TestFailures(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		c := newCluster(t, options.Backup{Interval: "1h", RetainCount: 1})

@@ -41,12 +41,8 @@ func (a *Agent) list(ctx context.Context, store destination.Store) ([]Archive, e
 	return all, nil
 }
 
-// backUp writes an archive and verifies it by reading it back. It is canceled if this node loses leadership.
+// backUp writes a scheduled backup. It is canceled if this node loses leadership.
 func (a *Agent) backUp(ctx context.Context, store destination.Store, changed <-chan struct{}) (Archive, error) {
-	crypt, err := backupcrypt.NewEncrypter(strings.Fields(a.cfg.Options.Recipients))
-	if err != nil {
-		return Archive{}, err
-	}
 	w, ctx := a.watch(ctx)
 	defer w.stop()
 	go func() {
@@ -63,12 +59,34 @@ func (a *Agent) backUp(ctx context.Context, store destination.Store, changed <-c
 		}
 	}()
 	begun := time.Now()
-	made := Archive{Name: backup.Name(a.prefix, begun), Begun: begun}
+	a.change(func(s *Status) { s.Running = begun })
+	defer a.change(func(s *Status) { s.Running = time.Time{} })
+	made, _, err := a.write(ctx, w, store, Archive{Name: backup.Name(a.prefix, begun), Begun: begun})
+	return made, err
+}
+
+// Take writes a backup now, on any server, and deletes nothing. It does not need Run, and may be called concurrently with it.
+func (a *Agent) Take(ctx context.Context) (Archive, *backup.Meta, error) {
+	store, err := a.cfg.Open(ctx)
+	if err != nil {
+		return Archive{}, nil, err
+	}
+	defer func() { _ = store.Close() }() // no operation is in progress
+	w, ctx := a.watch(ctx)
+	defer w.stop()
+	begun := time.Now().Truncate(time.Millisecond) // as in the name
+	return a.write(ctx, w, store, Archive{Name: backup.RequestedName(a.cfg.Prefix(), begun), Begun: begun})
+}
+
+// write writes an archive and verifies it by reading it back. It completes the name and the size of made. ctx is that of w.
+func (a *Agent) write(ctx context.Context, w *watchdog, store destination.Store, made Archive) (Archive, *backup.Meta, error) {
+	crypt, err := backupcrypt.NewEncrypter(strings.Fields(a.cfg.Options.Recipients))
+	if err != nil {
+		return Archive{}, nil, err
+	}
 	if a.cfg.Options.Recipients != "" {
 		made.Name += backup.EncryptedSuffix
 	}
-	a.change(func(s *Status) { s.Running = begun })
-	defer a.change(func(s *Status) { s.Running = time.Time{} })
 	fill := func(to io.Writer) error {
 		out := bufio.NewWriterSize(&progressWriter{to, w, &made.Size}, 256<<10) // the encoder makes many small writes
 		if err := crypt.Encrypt(out, func(w io.Writer) error { return a.cfg.Save(ctx, w) }); err != nil {
@@ -76,25 +94,24 @@ func (a *Agent) backUp(ctx context.Context, store destination.Store, changed <-c
 		}
 		return out.Flush()
 	}
+	var meta *backup.Meta
 	check := func(from io.Reader) error {
 		plain, err := crypt.Decrypt(&progressReader{from, w})
 		if err != nil {
 			return err
 		}
-		m, err := backup.Read(plain, backup.Visitor{})
-		if err == nil {
-			a.cfg.Logger.Info("backup completed", "name", made.Name, "bytes", made.Size, "index", m.Index, "took", time.Since(begun))
-		}
+		meta, err = backup.Read(plain, backup.Visitor{})
 		return err
 	}
 	if err := store.Write(ctx, made.Name, fill, check); err != nil {
-		return Archive{}, w.cause(err)
+		return Archive{}, nil, w.cause(err)
 	}
+	a.cfg.Logger.Info("backup completed", "name", made.Name, "bytes", made.Size, "index", meta.Index, "took", time.Since(made.Begun))
 	a.change(func(s *Status) {
 		s.Count++
 		s.setLast(made)
 	})
-	return made, nil
+	return made, meta, nil
 }
 
 // deleteExpired deletes expired archives. The caller must have verified the new archive.
