@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/edits/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -123,6 +125,61 @@ func TestPoolInheritsNetwork(t *testing.T) {
 		}
 		if client.Account != "" || server.Account == "" {
 			t.Errorf("the pool has the account %q, and the cluster %q", client.Account, server.Account)
+		}
+	})
+}
+
+// The test fails if plan.Network lacks the labels, or if changesNetwork ignores them.
+func TestPoolFollowsLabels(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.GCE)
+		c := withPlainPool(false, "w")
+		c.Dependents[edits.PoolAddress]["gce"] = map[string]any{"labels": map[string]any{"team": "web"}}
+		apply(t, w, c, edits.Interruption{})
+		for _, env := range []string{"staging", "prod", ""} {
+			c.Values["gce.labels.team"] = "storage"
+			c.Values["gce.labels.env"] = env
+			if env == "" {
+				delete(c.Values, "gce.labels.env")
+			}
+			if o := apply(t, w, c, edits.Interruption{}); len(o.Disruptions) > 0 {
+				t.Errorf("the label %q has disturbed nodes: %v", env, o.Disruptions)
+			}
+			if got := w.Instance("w").Labels; got["env"] != env || got["team"] != "web" {
+				t.Errorf("with the cluster's label %q, the pool has %v", env, got)
+			}
+			if p := w.Plan(c); p.Refusal+p.Changes+w.Drift() != "" {
+				t.Errorf("the next plan: %s%s%s", p.Refusal, p.Changes, w.Drift())
+			}
+		}
+	})
+}
+
+// A node keeps its known address while another joins, and while its machine is replaced.
+func TestPoolExportsPlaces(t *testing.T) {
+	virtual.Test(t, func(t *testing.T) {
+		w := model.New(t, edits.GCE)
+		apply(t, w, withPlainPool(false, "w"), edits.Interruption{})
+		c := withPlainPool(false)
+		c.Dependents[edits.PoolAddress]["nodes"] = map[string]any{"w": map[string]any{"recreate_trigger": "1"}, "x": map[string]any{}}
+		planned := func(node string) bool {
+			address := w.Planned(edits.PoolAddress, "node_addresses", node)
+			instance := w.Planned(edits.PoolAddress, "instances", node)
+			if !address.IsKnown() && !instance.IsKnown() {
+				return false
+			}
+			want := w.Instance(node)
+			if !address.Equal(tftypes.NewValue(tftypes.String, want.Address)) || !strings.Contains(instance.String(), want.Zone+"/instances/"+want.Name) {
+				t.Errorf("node %s: the plan has %v and %v for %+v", node, address, instance, want)
+			}
+			return true
+		}
+		if p := w.Plan(c); p.Refusal != "" || !planned("w") || planned("x") {
+			t.Errorf("only the place of x must be unknown: %s%s", p.Refusal, p.Changes)
+		}
+		apply(t, w, c, edits.Interruption{})
+		if p := w.Plan(c); p.Refusal+p.Changes+w.Drift() != "" || !planned("w") || !planned("x") {
+			t.Errorf("the next plan: %s%s%s", p.Refusal, p.Changes, w.Drift())
 		}
 	})
 }

@@ -115,6 +115,11 @@ func (p *process) planAll(prepare func(address string) (tftypes.Value, error)) (
 	return all
 }
 
+// Planned returns an element of a map in the last plan of a resource.
+func (w *World) Planned(address, attribute, key string) tftypes.Value {
+	return parts(parts(w.terraform.instance(address).planned.value)[attribute])[key]
+}
+
 // LoseState implements edits.World.
 func (w *World) LoseState() { clear(w.terraform.instances) }
 
