@@ -23,7 +23,7 @@ mirror() {
   local host
   for host in registry.terraform.io registry.opentofu.org; do
     mkdir -p "$work/mirror/$host/$1/$platform"
-    ln -s "$2" "$work/mirror/$host/$1/$platform/"
+    ln -sf "$2" "$work/mirror/$host/$1/$platform/"
   done
 }
 offline() { TF_CLI_CONFIG_FILE=$work/mirror.tfrc TF_PLUGIN_CACHE_DIR='' "$terraform" "$@" -no-color; }
@@ -69,10 +69,10 @@ add_provider() {
   echo "examples/modules/$1, with hashicorp/$name $version:"
 }
 
-[ $# -gt 0 ] || set -- gce aws azure
+[ $# -gt 0 ] || set -- gce gce-clients aws azure
+cp -r "$root/examples/modules/." "$work" # an example may use another module
 for module in "$@"; do
   add_provider "$module"
-  cp -r "$root/examples/modules/$module" "$work/$module"
   "$terraform" fmt -check -diff -recursive "$work/$module"
   # Validating an example also validates the module.
   for example in "$work/$module"/examples/*; do

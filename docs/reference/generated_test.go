@@ -56,6 +56,7 @@ func TestGenerated(t *testing.T) {
 		{"consul-profile.md", "traits", traits},
 		{"consul-profile.md", "deviations", deviations},
 		{"consul-profile.md", "weaknesses", weaknesses},
+		example("autoscaling", "examples/modules/gce-clients/examples/web/web.tf"),
 		example("drift", "examples/drift-check/health.tf"),
 		example("gce", "examples/modules/gce/examples/application/main.tf"),
 		example("gce", "examples/modules/gce/examples/application/app.tf"),

@@ -88,7 +88,7 @@ func TestVariablesKeepKeys(t *testing.T) {
 func TestProviderIsConstrained(t *testing.T) {
 	minor := regexp.MustCompile(`\d+\.\d+`).FindString(build.Version(""))
 	want := "holdfastdb/holdfast\"\n      version = \"~> " + minor + ".0\"\n"
-	for _, name := range modules {
+	for _, name := range append([]string{"gce-clients"}, modules...) {
 		if !strings.Contains(read(t, name, "versions.tf"), want) {
 			t.Errorf("%s/versions.tf does not require version ~> %s.0 of Holdfast's provider", name, minor)
 		}

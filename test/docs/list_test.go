@@ -42,7 +42,6 @@ var notRun = map[ref]string{
 	{guide("gce"), "gcloud services"}:                   followedInEmulator,
 	{guide("gce"), "terraform plan"}:                    followedInEmulator,
 	{guide("gce"), "curl --cacert"}:                     followedInEmulator,
-	{guide("autoscaling"), "gcloud secrets"}:            "needs Google Cloud's Secret Manager",
 	{gceAccess, "gcloud compute os-login"}:              "needs Google Cloud's OS Login",
 	{gceAccess, "gcloud kms"}:                           "needs Google Cloud's Key Management Service",
 	{"examples/modules/aws/README.md", "-replace="}:     "needs AWS: gce.TestForeignMachines replaces machines over SSH",
