@@ -101,6 +101,7 @@ type Agent struct {
 	speed    *diskspeed.Meter
 	program  *enginebinary.Program // the engine's binary
 	applying applying
+	soaking  soaking
 	sum      func() string // SHA-256 of the agent's binary
 	token    sync.Mutex    // held while creating the engine's token
 	judging  sync.Mutex    // held from an engine restart until a new binary is evaluated
@@ -270,6 +271,9 @@ func (a *Agent) load() error {
 		return err
 	}
 	if err := a.loadApply(); err != nil {
+		return err
+	}
+	if err := a.loadSoak(); err != nil {
 		return err
 	}
 	a.speed.Load()

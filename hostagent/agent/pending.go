@@ -36,7 +36,7 @@ func (a *Agent) Pending(ctx context.Context) (agentapi.Pending, error) {
 	}
 	steps, due := a.pendingProvision(spec)
 	p.Operations = append(append(p.Operations, steps...), ops...)
-	p.Operations = append(p.Operations, a.pendingEngine(ctx)...)
+	p.Operations = append(p.Operations, slices.Concat(a.pendingEngine(ctx), a.pendingSoak())...)
 	p.Problems = slices.Concat(due, problems, a.damaged(spec, stores))
 	return p, nil
 }

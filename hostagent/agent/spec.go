@@ -118,7 +118,7 @@ func (a *Agent) acceptLocked(ctx context.Context, spec *agentapi.Spec, secrets a
 	if dryRun {
 		res.Operations, res.Problems = a.planSteps(spec, secrets)
 		res.Operations, res.Problems = append(res.Operations, ops...), slices.Concat(res.Problems, problems, a.damaged(spec, stores), a.checkBackupDirectory(spec))
-		res.Operations = append(res.Operations, a.pendingEngine(ctx)...)
+		res.Operations = slices.Concat(res.Operations, a.pendingEngine(ctx), a.pendingSoak())
 		return res, nil
 	}
 	if len(res.Changes) > 0 || relocated || key != oldKey || token != oldToken {

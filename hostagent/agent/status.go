@@ -74,6 +74,7 @@ func (a *Agent) observeHost(ctx context.Context) (_ agentapi.Status, hung []agen
 	own := build.Own()
 	st.Agent.Level, st.Agent.Release = own.Level, own.Release
 	st.PKI = a.certs.Known()
+	st.Soaking = a.soaking.pending.Load()
 	if spec == nil {
 		st.Problems = problems
 		return st, nil

@@ -86,6 +86,9 @@ func Handler(b Backend) http.Handler {
 	if c, ok := b.(Applies); ok {
 		mux.HandleFunc("POST /v1/apply", with(c.Apply))
 	}
+	if s, ok := b.(Soaks); ok {
+		mux.HandleFunc("PUT /v1/soak", with(s.SetSoak))
+	}
 	if o, ok := b.(Owner); ok {
 		mux.HandleFunc("GET /v1/engine/token", func(w http.ResponseWriter, r *http.Request) {
 			t, err := o.EngineToken(r.Context())

@@ -298,6 +298,8 @@ type Status struct {
 	PKI *PKI `json:"pki,omitempty"`
 	// Provision lists the recorded provisioning steps.
 	Provision []StepStatus `json:"provision,omitempty"`
+	// Soaking is Soak.Pending.
+	Soaking bool `json:"soaking,omitempty"`
 	// Problems are failures of background work and of the last convergence,
 	// newest last. Empty on a healthy node.
 	Problems []Problem `json:"problems"`

@@ -33,6 +33,8 @@ const (
 	ClientDir   = "client"
 	// ApplyFile records the apply in progress. It is persisted because the apply may restart the agent.
 	ApplyFile = "apply.json"
+	// SoakFile exists while the server has yet to stay healthy after a rollout has restarted it.
+	SoakFile = "soak.json"
 	// RatesFile records the measured speed of the disks.
 	RatesFile = "rates.json"
 	// ConfigsFile maps configuration hashes to specs in systemd mode. An engine reports only the hash of the

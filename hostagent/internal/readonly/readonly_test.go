@@ -130,7 +130,7 @@ func TestReadsHaveNoSecrets(t *testing.T) {
 func TestEverythingElseIsRefused(t *testing.T) {
 	n, s := start(t)
 	for _, line := range []string{
-		"PUT /v1/spec", "PUT /v1/spec?dry_run=1", "POST /v1/engine/stop", "POST /v1/apply", "POST /v1/pki/export", "POST /v1/pki/client", "GET /v1/engine/token",
+		"PUT /v1/spec", "PUT /v1/spec?dry_run=1", "POST /v1/engine/stop", "POST /v1/apply", "PUT /v1/soak", "POST /v1/pki/export", "POST /v1/pki/client", "GET /v1/engine/token",
 		"PUT /v1/kv/app/key", "DELETE /v1/kv/app/key", "PUT /v1/operator/settings", "PUT /v1/txn",
 		"GET /v1/kv/app/key?raw", "GET /v1/kv/app?recurse", "GET /v1/kv/app?keys", "GET /v1/kv/app/key?index=1", "GET /v1/kv/app/key?dc=other",
 		"GET /v1/snapshot", "GET /v1/acl/tokens", "GET /v1/acl/token/self", "GET /v1/operator/keyring", "GET /v1/acl/policy/../../snapshot",

@@ -53,7 +53,7 @@ const claimFile = "node.json"
 var records = []string{
 	nodedir.LockFile, nodedir.ProcessFile, nodedir.ApplyFile, nodedir.StoresFile, nodedir.RatesFile, nodedir.ConfigsFile, nodedir.UnitFile,
 	nodedir.ProvisionDir, nodedir.EngineFile, nodedir.LogsFile, nodedir.LogsDir, nodedir.PKIDir, nodedir.CertsDir, agentapi.EngineTokenFile,
-	agenttokens.File, nodedir.RedirectFile,
+	agenttokens.File, nodedir.RedirectFile, nodedir.SoakFile,
 	"wanted.json", "engine-process.json", "engine.log", "engine.log.1", disk.ErasedName, disk.LockName, nodedir.SocketName, nodedir.SpecFile, retiredSpec,
 }
 

@@ -160,9 +160,11 @@ type (
 		FlushTriggerSize string `tfsdk:"flush_trigger_size"`
 		MaxBufferSize    string `tfsdk:"max_buffer_size"`
 	}
-	// Rollout configures rolling upgrades.
+	// Rollout configures how changes reach the servers.
 	Rollout struct {
-		KeepLevel bool `tfsdk:"keep_level"`
+		KeepLevel      bool    `tfsdk:"keep_level"`
+		AllowRestarts  *bool   `tfsdk:"allow_restarts"` // nil means true
+		MinHealthyTime *string `tfsdk:"min_healthy_time"`
 	}
 	// Server has Consul's rules for leaving.
 	Server struct {

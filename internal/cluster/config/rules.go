@@ -34,12 +34,13 @@ type Rule func(value string) *problem.Error
 // "[]" stands for the elements of a list, and an empty list is checked as an empty string. The rules of engine options are
 // in their struct tags instead.
 var rules = map[string]Rule{
-	"Document.name":         matches("cluster name", `^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`, "not a DNS label", "Use up to 63 letters, digits and dashes, starting and ending with a letter or digit."),
-	"Document.stores":       NotEmpty,
-	"Document.http_hosts[]": Is("host", "Write the name that clients use, without scheme and port: kv.example.com.", agentapi.CheckHTTPHost),
-	"Local.directory":       absolutePath,
-	"TLS.hosts[]":           Is("host", "Specify the name or address that clients use for the node, such as db1.example.com or 10.0.0.1.", options.CheckHost),
-	"Ports.server":          port, "Ports.http": port, "Ports.https": port, "Ports.dns": port,
+	"Document.name":            matches("cluster name", `^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`, "not a DNS label", "Use up to 63 letters, digits and dashes, starting and ending with a letter or digit."),
+	"Document.stores":          NotEmpty,
+	"Document.http_hosts[]":    Is("host", "Write the name that clients use, without scheme and port: kv.example.com.", agentapi.CheckHTTPHost),
+	"Local.directory":          absolutePath,
+	"TLS.hosts[]":              Is("host", "Specify the name or address that clients use for the node, such as db1.example.com or 10.0.0.1.", options.CheckHost),
+	"Rollout.min_healthy_time": Duration,
+	"Ports.server":             port, "Ports.http": port, "Ports.https": port, "Ports.dns": port,
 
 	"SSH.user": UserName, "Node.user": UserName, "SSH.port": port, "Node.port": port,
 	"Node.address":         Is("address", "Specify a host name or an IP address without a port, such as 10.0.0.1.", spec.CheckAddress),

@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -66,6 +67,10 @@ func (c Cluster) Spec() (spec.Cluster, error) {
 		},
 		Settings: c.Settings, Protected: c.DeletionProtection, KeepLevel: deref(c.Rollout).KeepLevel,
 		RestoreFrom: c.RestoreFrom, RestoreIdentity: backupcrypt.Identity(c.RestoreIdentity), RestoreKeepACLs: c.RestoreKeepACLs,
+	}
+	if r := c.Rollout; r != nil {
+		d.ForbidRestarts = r.AllowRestarts != nil && !*r.AllowRestarts
+		d.MinHealthyTime, _ = time.ParseDuration(deref(r.MinHealthyTime)) // it is valid, or omitted
 	}
 	if d.Settings == nil {
 		d.Settings = map[string]string{}

@@ -27,7 +27,7 @@ func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, a
 		return nil, errors.New("a plan with errors cannot be applied")
 	}
 	w := &run.Apply{Platform: p.seen.at, ID: p.seen.ID, Binary: p.binary, Want: c.Want, Plan: p.Operations, Secrets: c.Secrets, Certificates: c.Certificates, Step: step}
-	fallback, given := change, c.Update
+	fallback, given := change+p.Operations.SoakTime(c.Want), c.Update
 	switch p.Action {
 	case Create:
 		w.ID, w.First = uuid.NewV4().String(), true

@@ -45,7 +45,9 @@ func degraded(old, want spec.Cluster, known map[string]Known) *problem.Error {
 				Next: "Check that disk, and plan again when `holdfast status` shows that it responds. This step changed nothing."}
 		}
 	}
-	down := stopped(want, known)
+	down := slices.DeleteFunc(stopped(want, known), func(name string) bool {
+		return known[name].Soaking && slices.Contains(names, name) // this reverts the conversion after which it has failed
+	})
 	if len(down) == 0 {
 		return nil
 	}

@@ -20,6 +20,8 @@ type Known struct {
 	Backend string
 	// Stalled are the stores whose data disk hangs or fails. It is empty if that is unknown.
 	Stalled []string
+	// Soaking is true if the server has yet to stay healthy after a restart. It is false if that is unknown.
+	Soaking bool
 	// HoldsData is true if the node's stores have been created.
 	HoldsData bool
 }

@@ -21,6 +21,7 @@ const (
 	StageReady
 	StageRestart
 	StageReboot
+	StageSoak
 	StageLevel
 	StageRestore
 	StageSettings

@@ -96,7 +96,7 @@ func NextToProvision(nodes []Node, due []string, clientsDone int) []string {
 	nodes = slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !slices.Contains(due, n.Name) })
 	slices.SortFunc(nodes, func(a, b Node) int {
 		return cmp.Or(trueFirst(!a.Client, !b.Client), trueFirst(a.Down(), b.Down()), trueFirst(a.StepUnfinished, b.StepUnfinished),
-			cmp.Compare(rank(a), rank(b)), strings.Compare(a.Name, b.Name))
+			trueFirst(a.Soaking, b.Soaking), cmp.Compare(rank(a), rank(b)), strings.Compare(a.Name, b.Name))
 	})
 	var batch []string
 	for _, n := range nodes {

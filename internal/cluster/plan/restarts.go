@@ -50,6 +50,12 @@ type Node struct {
 	Unverified bool
 	// StepUnfinished is true if a provisioning step has failed or was interrupted.
 	StepUnfinished bool
+	// VerificationError describes a failed verification of the log since the engine started, or is empty.
+	VerificationError string
+	// Started is when the engine of a server started, by the node's clock. It is zero unless the engine responds.
+	Started time.Time
+	// Soaking is true if the server has yet to stay healthy after a rollout has restarted it.
+	Soaking bool
 }
 
 // Nodes returns the observed nodes, with the roles that they have in d.
@@ -73,6 +79,7 @@ func Nodes(d spec.Cluster, nodes observe.Nodes) []Node {
 		node.StepUnfinished = len(UnfinishedSteps(n.Status)) > 0
 		if !node.Client {
 			node.ReadTime, node.Stalled, node.FailingBack = n.Status.ReadTime(), len(n.Stalled()) > 0, n.FailingBack()
+			node.Soaking = n.Status.Soaking
 			node.log(d.Nodes[name].LogStore, ForcedBackend(n.Status.Engine.Overridden), n.Status.Engine.Stores)
 		}
 		for _, leader := range verdict.Leaders {
@@ -90,8 +97,9 @@ func (n *Node) log(want options.RaftLogStore, forcedBackend string, engine *api.
 	if engine == nil {
 		return
 	}
-	n.Balancer = engine.LoadBalancer
+	n.Balancer, n.Started = engine.LoadBalancer, engine.StartedAt
 	for _, s := range engine.Stores {
+		n.VerificationError = cmp.Or(n.VerificationError, verificationError(n.Name, &s))
 		if s.EffectiveBackend != "" && s.EffectiveBackend != want.Backend && MayConvert(forcedBackend, want.Backend) {
 			n.Log, n.Convert = s.EffectiveBackend, want.Backend
 		}
@@ -130,11 +138,11 @@ type Restart struct {
 func (s Restart) String() string { return s.Operation().String() }
 
 // Restarts returns the required restarts in order: non-voters, followers, leaders by the number of partitions they
-// lead, and finally clients. Ties are ordered by name.
+// lead, and finally clients. Ties are ordered by name. Soaking servers precede all others, because the restart may be their revert.
 func Restarts(nodes []Node) []Restart {
 	nodes = slices.Clone(nodes)
 	slices.SortFunc(nodes, func(a, b Node) int {
-		return cmp.Or(cmp.Compare(rank(a), rank(b)), strings.Compare(a.Name, b.Name))
+		return cmp.Or(trueFirst(a.Soaking, b.Soaking), cmp.Compare(rank(a), rank(b)), strings.Compare(a.Name, b.Name))
 	})
 	var steps []Restart
 	for _, n := range nodes {
@@ -226,8 +234,12 @@ func IsConverted(nodes []Node, name string) string {
 		return why
 	}
 	for _, n := range nodes {
-		if n.Name == name && n.Unverified {
+		switch {
+		case n.Name != name:
+		case n.Unverified:
 			return fmt.Sprintf("the new log of %s is not verified yet", name)
+		default:
+			return n.VerificationError
 		}
 	}
 	return ""

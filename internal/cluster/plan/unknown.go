@@ -170,7 +170,7 @@ func (u Update) worstCase(path string) string {
 		return "may stop or replace " + whose + " machine. Persistent data disks and addresses are kept"
 	case is("provision", "provision_secrets_version"):
 		return "may run provisioning steps on every machine, and restart every engine"
-	case is(binaryAttributes...), is("rollout"):
+	case is(binaryAttributes...), is("rollout.keep_level"):
 		return "may restart every engine, and allow new formats (cannot be undone)"
 	}
 	return "may restart " + whose + " engine"
@@ -201,7 +201,7 @@ var inputsOf = map[Kind][]string{
 	KindMove:         {"address", "cluster_address"},
 	KindConvert:      {"raft_logstore.backend"},
 	KindUpgradeData:  binaryAttributes,
-	KindRaiseLevel:   append([]string{"rollout"}, binaryAttributes...),
+	KindRaiseLevel:   append([]string{"rollout.keep_level"}, binaryAttributes...),
 	KindRestore:      {"restore_from", "restore_keep_acls"},
 }
 
@@ -217,5 +217,6 @@ func (u Update) UnknownMayDisrupt() bool {
 
 // restartsNothing reports whether every value of an attribute is applied while the nodes keep running.
 func restartsNothing(path string) bool {
-	return spec.Unknown{path}.Any("settings", "timeouts", "deletion_protection") || annotates(path) || neverRestarts(path)
+	return spec.Unknown{path}.Any("settings", "timeouts", "deletion_protection") || path == allowRestartsField || path == "rollout.min_healthy_time" ||
+		annotates(path) || neverRestarts(path)
 }

@@ -145,6 +145,7 @@ func Compute(u Update, seen Observation) Result {
 		}
 		r.OnApply.Errors = append(r.OnApply.Errors, p)
 	}
+	r.OnApply.Errors = append(r.OnApply.Errors, u.refuseRestarts(r.Operations)...)
 	return r
 }
 
@@ -318,7 +319,7 @@ func machineSettings(d spec.Cluster) []any {
 	return []any{d.Provision, d.TLS, d.Stores, d.SideDiskGB, disks, d.Cloud, d.Backup}
 }
 
-// withStalls returns Known with the data disks that are stalled now. They matter only for the conversion of a log.
+// withStalls returns Known with the data disks that are stalled now, and the servers that are soaking. They matter only for the conversion of a log.
 func (u Update) withStalls(nodes observe.Nodes) map[string]Known {
 	if !Converts(u.Want, u.Known) {
 		return u.Known
@@ -326,7 +327,7 @@ func (u Update) withStalls(nodes observe.Nodes) map[string]Known {
 	known := maps.Clone(u.Known)
 	for name, n := range nodes {
 		k := known[name]
-		k.Stalled = n.Stalled()
+		k.Stalled, k.Soaking = n.Stalled(), n.Status.Soaking
 		known[name] = k
 	}
 	return known

@@ -63,10 +63,7 @@ func (o Operation) precaution(want spec.Cluster) string {
 
 // outageWarning lists the operations that stop a voter which the quorum needs, or returns nil.
 func (ops Operations) outageWarning(want spec.Cluster) *problem.Error {
-	stops := ops.Where(func(o Operation) bool {
-		interrupts := o.Effect == EffectRestart || o.Effect == EffectStop || o.Effect == EffectReplace
-		return interrupts && want.Nodes[o.Node].Voter
-	})
+	stops := ops.Where(func(o Operation) bool { return o.interrupts() && want.Nodes[o.Node].Voter })
 	if len(stops) == 0 || KeepsQuorum(want.Voters(), 1) {
 		return nil
 	}

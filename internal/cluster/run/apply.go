@@ -66,6 +66,7 @@ type Apply struct {
 	Step     func(format string, args ...any)
 	reported reportedOps
 	reboots  reboots
+	soaking  soaking
 	// rebuilds is set by Rebuild.
 	rebuilds bool
 	// unopened is the cluster's ownership record while that record guarantees that the cluster is closed to clients.
@@ -119,5 +120,5 @@ func (w *Apply) Converge(ctx context.Context) error {
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, errLeaseLost) {
 		return cause
 	}
-	return w.withFirstCauses(ctx, err)
+	return w.withRevertAdvice(w.withFirstCauses(ctx, err))
 }

@@ -140,7 +140,7 @@ func (r *rollout) run(ctx context.Context) error {
 		s.Done = w.staysHealthy(batch)
 		s.Busy = gate(w, plan.Reads, batch[0]) // a step may restart the engine
 		s.BusyFor = nodes[slices.IndexFunc(nodes, func(n plan.Node) bool { return n.Name == batch[0] })].ReadTime
-		return s, nil
+		return w.soakFirst(s, batch[0], func(n plan.Node) bool { return slices.Contains(r.due, n.Name) }), nil
 	}, w.steps())
 }
 
@@ -164,6 +164,9 @@ func provisionLines(names []string) (lines []string) {
 
 // provision sends a node its spec, and waits until its steps have succeeded.
 func (r *rollout) provision(ctx context.Context, name string) error {
+	if err := r.apply.beginSoak(ctx, name); err != nil {
+		return err
+	}
 	if err := r.send(ctx, name); err != nil {
 		return err
 	}

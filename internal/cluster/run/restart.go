@@ -12,6 +12,8 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
@@ -34,6 +36,7 @@ func (w *Apply) restart(ctx context.Context) error {
 	return step.Run(ctx, restarts(w, w.Plan, func(s *step.Step, node string) {
 		s.Precondition = w.unlessSkipped(plan.MayStop, node)
 		w.drainFirst(s, w.Platform, node)
+		w.soakFirst(s, node, func(n plan.Node) bool { return len(n.Restart) > 0 || n.Convert != "" })
 	}), w.steps())
 }
 
@@ -144,25 +147,55 @@ func (w *Apply) steps() step.Options {
 
 // Observe implements engines. It includes the skipped and leaving members, because they count for the quorum.
 func (w *Apply) Observe(ctx context.Context) ([]plan.Node, error) {
+	d := w.withVotes()
+	return plan.Nodes(d, observe.Agents(ctx, w.cluster(), w.joined(d.Names()))), nil
+}
+
+// observeServers queries the servers among the nodes of Observe, and returns them with their roles.
+func (w *Apply) observeServers(ctx context.Context, query func(context.Context, platform.Platform, []string) observe.Nodes) (spec.Cluster, observe.Nodes) {
+	d := w.withVotes()
+	return d, query(ctx, w.cluster(), w.joined(d.Servers()))
+}
+
+// withVotes is withLeaving with the votes of the servers whose demotion may be pending.
+func (w *Apply) withVotes() spec.Cluster {
 	d := w.withLeaving()
 	for name, n := range d.Nodes {
-		n.Voter = n.Voter || w.members.listed[name].Voter // its demotion may be pending
+		n.Voter = n.Voter || w.members.listed[name].Voter
 		d.Nodes[name] = n
 	}
-	names := slices.DeleteFunc(d.Names(), func(name string) bool { return slices.Contains(w.members.joining, name) })
-	return plan.Nodes(d, observe.Agents(ctx, w.cluster(), names)), nil
+	return d
+}
+
+// joined removes the nodes that have yet to join from names.
+func (w *Apply) joined(names []string) []string {
+	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(w.members.joining, name) })
 }
 
 // Restart implements engines.
 func (w *Apply) Restart(ctx context.Context, node string) error {
+	if err := w.beginRestart(ctx, node); err != nil {
+		return err
+	}
 	_, err := w.Platform.Node(node).Agent().Restart(ctx)
 	return err
 }
 
 // Convert implements engines.
 func (w *Apply) Convert(ctx context.Context, node string) error {
+	if err := w.beginRestart(ctx, node); err != nil {
+		return err
+	}
 	_, err := w.Platform.Node(node).Agent().ConvertLog(ctx)
 	return err
+}
+
+// beginRestart applies the controls of a rollout to the restart of an engine.
+func (w *Apply) beginRestart(ctx context.Context, node string) error {
+	if err := w.checkRestart(plan.Operation{Kind: plan.KindRestart, Node: node, Text: "restart engine", Effect: plan.EffectRestart}); err != nil {
+		return err
+	}
+	return w.beginSoak(ctx, node)
 }
 
 // Hung implements engines.

@@ -23,6 +23,7 @@ var executors = [plan.Stages]func(*Apply, context.Context) error{
 	plan.StageReady:        (*Apply).ready,
 	plan.StageRestart:      (*Apply).restart,
 	plan.StageReboot:       (*Apply).reboot,
+	plan.StageSoak:         (*Apply).finishSoak,
 	plan.StageLevel:        (*Apply).raiseLevel,
 	plan.StageRestore:      (*Apply).restore,       // requires the raised level
 	plan.StageSettings:     (*Apply).applySettings, // opens a new cluster to clients
@@ -79,6 +80,9 @@ func (w *Apply) provide(ctx context.Context) (err error) {
 
 // ready waits for a leader, and then does the work that needs running engines.
 func (w *Apply) ready(ctx context.Context) error {
+	if err := w.revertBroken(ctx); err != nil {
+		return err
+	}
 	if err := w.waitReady(ctx); err != nil {
 		return err
 	}

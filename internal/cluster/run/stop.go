@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
@@ -72,8 +73,12 @@ func (w *Apply) stops(p platform.Stopper) func(context.Context) (*step.Step, err
 			return nil, err
 		}
 		for _, stop := range left { // check all of them first: a new machine gets its spec only before the next stop
-			if op := plan.StopOperation(stop); !w.Plan.Allows(op) {
+			op := plan.StopOperation(stop)
+			if !w.Plan.Allows(op) {
 				return nil, plan.Stale(op)
+			}
+			if err := w.checkRestart(op); err != nil {
+				return nil, err
 			}
 		}
 		left = w.holdReboots(ctx, left)
@@ -83,7 +88,12 @@ func (w *Apply) stops(p platform.Stopper) func(context.Context) (*step.Step, err
 		stop := w.nextStop(ctx, left)
 		s := &step.Step{
 			Text: plan.StopOperation(stop).String(),
-			Do:   func(ctx context.Context) error { return p.Stop(ctx, w.request(), stop.Node, w.report) },
+			Do: func(ctx context.Context) error {
+				if err := w.soakAfterStop(ctx, stop); err != nil {
+					return err
+				}
+				return p.Stop(ctx, w.request(), stop.Node, w.report)
+			},
 		}
 		if w.Want.Pool != nil {
 			return s, nil // the pool has decided that it can spare the node
@@ -102,8 +112,20 @@ func (w *Apply) stops(p platform.Stopper) func(context.Context) (*step.Step, err
 		if stop.Replaces {
 			w.stopEngineFirst(s, stop.Node)
 		}
-		return w.drainFirst(s, w.Platform, stop.Node), w.ensureOthers(ctx, stop)
+		w.drainFirst(s, w.Platform, stop.Node)
+		w.soakFirst(s, stop.Node, func(n plan.Node) bool { return slices.Contains(nodesOf(left), n.Name) })
+		return s, w.ensureOthers(ctx, stop)
 	}
+}
+
+// soakAfterStop is beginSoak for a machine that is about to be stopped. If it is down, or loses its boot disk, its agent gets the
+// record once it is back.
+func (w *Apply) soakAfterStop(ctx context.Context, stop platform.Stop) error {
+	if w.soaks(stop.Node) && (stop.Replaces || w.stillSilent(ctx, stop.Node)) {
+		w.soaking.set(stop.Node, true)
+		return nil
+	}
+	return w.beginSoak(ctx, stop.Node)
 }
 
 // clientBatch returns the stop of a client node, and those of others that are made together with it.
@@ -158,11 +180,16 @@ func nodesOf(stops []platform.Stop) (names []string) {
 }
 
 // nextStop chooses one of the remaining stops. A machine that is down goes first: the stop may repair it, and no other may
-// stop until then. Then come those that were down at the start of the apply.
+// stop until then. Then come those that were down at the start of the apply, and then the soaking servers.
 func (w *Apply) nextStop(ctx context.Context, left []platform.Stop) platform.Stop {
 	first := slices.IndexFunc(left, func(s platform.Stop) bool { return w.stillSilent(ctx, s.Node) })
 	if first < 0 {
 		first = slices.IndexFunc(left, func(s platform.Stop) bool { return slices.Contains(w.members.silent, s.Node) })
+	}
+	if first < 0 {
+		first = slices.IndexFunc(left, func(s platform.Stop) bool {
+			return w.soaks(s.Node) && observe.Agents(ctx, w.cluster(), []string{s.Node})[s.Node].Status.Soaking
+		})
 	}
 	return left[max(0, first)]
 }

@@ -10,6 +10,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -61,6 +62,10 @@ type Cluster struct {
 	BinaryVersion string
 	// KeepLevel prevents writing formats that the previous release cannot read.
 	KeepLevel bool
+	// ForbidRestarts refuses every step that restarts or stops a server. MinHealthyTime, if not zero, is how long a restarted server
+	// must stay healthy before the next step.
+	ForbidRestarts bool          `json:",omitempty"`
+	MinHealthyTime time.Duration `json:",omitempty"`
 	// RestoreFrom, if not empty, is the backup from which a new cluster is restored.
 	RestoreFrom string
 	// RestoreIdentity decrypts RestoreFrom. It is a secret, and is sent to no node.

@@ -68,7 +68,7 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		w.Leaving = r.leaving(old, w.Want.Location, w.Plan, &resp.Diagnostics)
 	}
 	rec, _ := private.Load[record](ctx, req.Private, private.BaselineKey, &resp.Diagnostics)
-	timeout, ds := m.Timeouts.Update(ctx, updateTimeout)
+	timeout, ds := m.Timeouts.Update(ctx, updateTimeout+w.Plan.SoakTime(w.Want))
 	resp.Diagnostics.Append(ds...)
 	if resp.Diagnostics.HasError() {
 		return

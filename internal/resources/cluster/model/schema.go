@@ -152,15 +152,25 @@ func Schema(ctx context.Context) schema.Schema {
 			},
 			"rollout": schema.SingleNestedAttribute{
 				Optional:            true,
-				MarkdownDescription: "How a new version is rolled out.",
+				MarkdownDescription: "How a change is rolled out to the servers. See [Pipelines](../guides/pipeline.md#control-the-rollout).",
 				Attributes: map[string]schema.Attribute{
 					"keep_level": boolAttribute(false, "Keep writing only formats that the previous release can read, so that you can roll back. Otherwise an apply enables new "+
 						"formats once all engines support them. Data in older formats is always upgraded."),
+					"allow_restarts": schema.BoolAttribute{
+						Optional: true,
+						MarkdownDescription: "Set to `false` to refuse any plan that restarts a server's engine, or stops or replaces its machine. Client nodes and " +
+							"provisioning steps are not affected. Default `true`.",
+					},
+					"min_healthy_time": schema.StringAttribute{
+						Optional: true,
+						MarkdownDescription: "How long each server must stay healthy, with no failed log verification, after an apply has started, restarted or provisioned it, " +
+							"such as `5m`. Otherwise the apply fails before the next server. By default, the next follows as soon as it is healthy.",
+					},
 				},
 			},
 			"timeouts": timeouts.Attributes(ctx, timeouts.Opts{
 				Create: true, CreateDescription: "Timeout for creating the cluster, until it has a leader. Default `10m`, or `30m` with `ssh` and `gce`.",
-				Update: true, UpdateDescription: "Timeout for updating the cluster, including restarts. Default `30m`.",
+				Update: true, UpdateDescription: "Timeout for updating the cluster, including restarts. Default `30m`, plus the waits for `rollout.min_healthy_time`.",
 				Delete: true, DeleteDescription: "Timeout for destroying the cluster. Default `10m`, or `2h` with `ssh`, whose machines erase their disks.",
 			}),
 		},
