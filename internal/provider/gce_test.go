@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/types"
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/credentials"
 	gcemodel "github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 )
 
@@ -56,25 +57,25 @@ func TestCloudAPI(t *testing.T) {
 		says   string // expected error text
 	}{
 		"application default credentials": {config: `null`},
-		"given":                           {config: set("credentials", key), env: env{"GOOGLE_CREDENTIALS": other, tokenVariable: "t"}, want: withKey},
+		"given":                           {config: set("credentials", key), env: env{"GOOGLE_CREDENTIALS": other, credentials.TokenVariable: "t"}, want: withKey},
 		"given as a path":                 {config: set("credentials", file), want: withKey},
 		"a file":                          {config: set("credentials_file", file), want: withKey},
 		"a file as Windows saves it":      {config: set("credentials_file", write("notepad.json", "\ufeff"+key)), want: withKey},
-		"a token":                         {config: set("access_token", "ya29.a/b\n"), env: env{"GOOGLE_CREDENTIALS": other, tokenVariable: "t"}, want: gcemodel.API{AccessToken: "ya29.a/b"}},
+		"a token":                         {config: set("access_token", "ya29.a/b\n"), env: env{"GOOGLE_CREDENTIALS": other, credentials.TokenVariable: "t"}, want: gcemodel.API{AccessToken: "ya29.a/b"}},
 		"a token's file":                  {config: set("access_token", write("token", "t\r\n")), want: gcemodel.API{AccessToken: "t"}},
-		"external": {config: `{"external_credentials": {"audience": "pool", "service_account_email": "a@p.com", "identity_token": "jwt\n"}}`, env: env{tokenVariable: "t"},
+		"external": {config: `{"external_credentials": {"audience": "pool", "service_account_email": "a@p.com", "identity_token": "jwt\n"}}`, env: env{credentials.TokenVariable: "t"},
 			want: gcemodel.API{External: &gcemodel.ExternalCredentials{Audience: "pool", ServiceAccount: "a@p.com", IdentityToken: "jwt"}}},
 
-		"the token's variable is first": {config: `{}`, env: env{tokenVariable: "t", "GOOGLE_CREDENTIALS": other}, want: gcemodel.API{AccessToken: "t"}},
+		"the token's variable is first": {config: `{}`, env: env{credentials.TokenVariable: "t", "GOOGLE_CREDENTIALS": other}, want: gcemodel.API{AccessToken: "t"}},
 		"the first key variable":        {config: `null`, env: env{"GOOGLE_CREDENTIALS": " " + key, "GOOGLE_CLOUD_KEYFILE_JSON": other}, want: gcemodel.API{Credentials: []byte(" " + key)}},
 		"the second key variable":       {config: `null`, env: env{"GOOGLE_CLOUD_KEYFILE_JSON": file, "GCLOUD_KEYFILE_JSON": other}, want: withKey},
 		"the third key variable":        {config: `null`, env: env{"GCLOUD_KEYFILE_JSON": key}, want: withKey},
-		"other variables": {config: `null`, env: env{impersonateVariable: "a@p.com", billingVariable: "b", overrideVariable: "true", reasonVariable: "r", endpointVariable: "http://127.0.0.1:1"},
+		"other variables": {config: `null`, env: env{credentials.ImpersonateVariable: "a@p.com", credentials.BillingVariable: "b", credentials.OverrideVariable: "true", credentials.ReasonVariable: "r", credentials.EndpointVariable: "http://127.0.0.1:1"},
 			want: gcemodel.API{Impersonate: "a@p.com", BillingProject: "b", UserProjectOverride: true, RequestReason: "r", Endpoint: "http://127.0.0.1:1"}},
 		"attributes override variables": {
 			config: `{"impersonate_service_account": "serviceAccount:c@p.com", "impersonate_service_account_delegates": ["projects/-/serviceAccounts/d@p.com", "123"],
 				"scopes": ["compute-rw"], "billing_project": "c", "user_project_override": false, "request_reason": "s", "endpoint": "http://127.0.0.1:2"}`,
-			env: env{impersonateVariable: "a@p.com", billingVariable: "b", overrideVariable: "true", reasonVariable: "r", endpointVariable: "http://127.0.0.1:1"},
+			env: env{credentials.ImpersonateVariable: "a@p.com", credentials.BillingVariable: "b", credentials.OverrideVariable: "true", credentials.ReasonVariable: "r", credentials.EndpointVariable: "http://127.0.0.1:1"},
 			want: gcemodel.API{Impersonate: "c@p.com", Delegates: []string{"d@p.com", "123"}, Scopes: []string{"https://www.googleapis.com/auth/compute"},
 				BillingProject: "c", RequestReason: "s", Endpoint: "http://127.0.0.1:2"}},
 
@@ -83,13 +84,13 @@ func TestCloudAPI(t *testing.T) {
 		"invalid JSON":                        {config: set("credentials", "{secret-word"), says: "gce.credentials is not valid JSON: see line 1, column 2"},
 		"variable is neither JSON nor a path": {config: `null`, env: env{"GOOGLE_CREDENTIALS": "secret-word"}, says: "GOOGLE_CREDENTIALS is neither valid JSON nor the path of a readable file: no such file or directory"},
 		"a header instead of a token":         {config: set("access_token", "Bearer secret-word"), says: "gce.access_token is neither"},
-		"no token file":                       {config: `null`, env: env{tokenVariable: "/nowhere/secret-word"}, says: tokenVariable + " is neither"},
+		"no token file":                       {config: `null`, env: env{credentials.TokenVariable: "/nowhere/secret-word"}, says: credentials.TokenVariable + " is neither"},
 		"delegates alone":                     {config: `{"impersonate_service_account_delegates": ["d@p.com"]}`, says: "delegates are set"},
 		"not an account":                      {config: set("impersonate_service_account", "deploy"), says: `"deploy"`},
-		"not a Boolean":                       {config: `null`, env: env{overrideVariable: "yes"}, says: overrideVariable},
+		"not a Boolean":                       {config: `null`, env: env{credentials.OverrideVariable: "yes"}, says: credentials.OverrideVariable},
 	} {
 		t.Run(name, func(t *testing.T) {
-			for _, name := range slices.Concat(credentialsVariables, []string{endpointVariable, tokenVariable, impersonateVariable, billingVariable, overrideVariable, reasonVariable}) {
+			for _, name := range slices.Concat(credentials.JSONVariables, []string{credentials.EndpointVariable, credentials.TokenVariable, credentials.ImpersonateVariable, credentials.BillingVariable, credentials.OverrideVariable, credentials.ReasonVariable}) {
 				t.Setenv(name, tc.env[name])
 			}
 			var ds diag.Diagnostics

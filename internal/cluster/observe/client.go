@@ -12,6 +12,7 @@ import (
 	"net/http"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -28,17 +29,8 @@ var ErrNoEngine = errors.New("no engine of the cluster is running")
 func (ns Nodes) Client(p platform.Platform) (*api.Client, error) { return ns.ClientWith(p, "") }
 
 // ClientWith is like Client. If token is not empty, every request has its permissions instead.
-//
-// Each connection goes through the node's communicator, so an API on loopback is reachable. Nodes are addressed by name
-// because with TLS they all have the same loopback address.
 func (ns Nodes) ClientWith(p platform.Platform, token string) (*api.Client, error) {
-	cfg := api.Config{Host: "localhost"}
-	own := map[string]string{} // maps name:port to the address on the node
-	for _, name := range ns.Serving() {
-		known := net.JoinHostPort(name, ns[name].httpPort())
-		cfg.Addresses = append(cfg.Addresses, known)
-		own[known] = ns[name].Status.Engine.HTTPAddress
-	}
+	cfg := ns.ClientConfig(p, ns.Serving())
 	if len(cfg.Addresses) == 0 {
 		return nil, ErrNoEngine
 	}
@@ -47,15 +39,41 @@ func (ns Nodes) ClientWith(p platform.Platform, token string) (*api.Client, erro
 	} else {
 		cfg.Authorize = (&tokens{p: p}).add
 	}
+	var client *api.Client
+	var previous atomic.Value // the address that was dialed last
+	dial := cfg.DialContext
+	cfg.DialContext = func(ctx context.Context, network, address string) (net.Conn, error) {
+		// An idle connection keeps the tunnel to its machine in use, and the next machine may be waiting for a tunnel.
+		if last := previous.Swap(address); last != nil && last != address {
+			client.Close()
+		}
+		return dial(ctx, network, address)
+	}
+	client, err := api.New(cfg)
+	return client, err
+}
+
+// ClientConfig returns how to reach the engines of the named nodes, without credentials.
+//
+// Each connection goes through the node's communicator, so an API on loopback is reachable. Nodes are addressed by name
+// because with TLS they all have the same loopback address.
+func (ns Nodes) ClientConfig(p platform.Platform, names []string) api.Config {
+	cfg := api.Config{Host: "localhost"}
+	own := map[string]string{} // maps name:port to the address on the node
+	for _, name := range names {
+		known := net.JoinHostPort(name, ns[name].httpPort())
+		cfg.Addresses = append(cfg.Addresses, known)
+		own[known] = ns[name].Status.Engine.HTTPAddress
+	}
 	cfg.DialContext = func(ctx context.Context, network, known string) (net.Conn, error) {
 		address, ok := own[known]
 		name, _, err := net.SplitHostPort(known)
 		if !ok || err != nil {
-			return nil, fmt.Errorf("%s belongs to no node of the cluster", known)
+			return nil, fmt.Errorf("%s is not among the nodes that were reached", known)
 		}
 		return p.Node(name).DialContext(ctx, network, address)
 	}
-	return api.New(cfg)
+	return cfg
 }
 
 // Serving names the running servers, leader first, or the client nodes if no server runs.

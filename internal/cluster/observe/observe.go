@@ -24,8 +24,8 @@ import (
 )
 
 const (
-	// AgentTimeout limits the wait for one agent's response, which over SSH includes running a command. It need not
-	// cover connection setup, because callers query the platform for its machines first.
+	// AgentTimeout limits the wait for one agent's response, which over SSH includes running a command. It covers one
+	// login, but not the wait for a tunnel.
 	AgentTimeout = 20 * time.Second
 	// PendingTimeout limits the wait for an agent that inspects disks and files.
 	PendingTimeout = 30 * time.Second
@@ -172,9 +172,11 @@ func queryEach[T any](ctx context.Context, p platform.Platform, names []string, 
 		wg.Go(func() {
 			slots <- struct{}{}
 			defer func() { <-slots }()
+			node := p.Node(name)
+			defer platform.Reserve(ctx, node)()
 			ctx, cancel := context.WithTimeout(ctx, bound)
 			defer cancel()
-			answers[i].answer, answers[i].err = question(name)(p.Node(name).Agent(), ctx)
+			answers[i].answer, answers[i].err = question(name)(node.Agent(), ctx)
 		})
 	}
 	wg.Wait()

@@ -18,6 +18,7 @@ import (
 	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
@@ -53,6 +54,9 @@ type lease struct {
 // machine. Unreachable agents are skipped, as are those that lack the route, which the apply is about to upgrade.
 func (w *Apply) acquireLease(ctx context.Context) (_ context.Context, done func(), err error) {
 	l := &lease{apply: w, me: self(), names: w.withLeaving().Names(), held: map[string]bool{}}
+	if limited, ok := w.Platform.(platform.ConnectionLimiter); ok { // each renewal goes to all nodes, and cannot wait for logins
+		limited.KeepConnections(len(l.names))
+	}
 	for _, name := range l.names {
 		if err := l.await(ctx, name); err != nil {
 			l.release(ctx)

@@ -7,6 +7,7 @@ import (
 	"context"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
@@ -155,9 +156,12 @@ func (r *Resource) remove(ctx context.Context, w *run.Pool, was config.Pool, nam
 	return w.Remove(ctx, old.Platform, names)
 }
 
+// loginTime is what each node adds to an observation if the machines take turns with a few tunnels.
+const loginTime = time.Second
+
 // save writes the state after an apply, even one that was interrupted.
 func (r *Resource) save(ctx context.Context, w *run.Pool, planned tfsdk.Plan, state *tfsdk.State, in private.State, ds *diag.Diagnostics) {
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), env.FinalObserveTimeout)
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), env.FinalObserveTimeout+time.Duration(len(w.Want.Nodes))*loginTime)
 	defer cancel()
 	state.Raw = planned.Raw
 	var shown types.List

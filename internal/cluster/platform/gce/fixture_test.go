@@ -198,8 +198,12 @@ func (m *reached) Stop(_ context.Context, c platform.Cluster, _ string, progress
 	return nil
 }
 
-func (m *reached) ObserveExcept(ctx context.Context, _ []string) (map[string]platform.Machine, error) {
-	return m.Observe(ctx)
+func (m *reached) ObserveExcept(ctx context.Context, omitted []string) (map[string]platform.Machine, error) {
+	all, err := m.Observe(ctx)
+	for _, name := range omitted {
+		delete(all, name)
+	}
+	return all, err
 }
 
 func (m *reached) Close() error { return nil }

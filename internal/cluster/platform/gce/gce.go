@@ -21,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hostkeys"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -36,6 +37,7 @@ type Platform struct {
 type site struct {
 	client    *compute.Client
 	published *hostkeys.Reader
+	tunnels   *sshhost.Tunnels
 	wide      atomic.Bool // an observation has shown work for Narrow
 	started   sync.Map    // the nodes whose machines were started or resumed
 
@@ -61,6 +63,8 @@ var (
 	_ platform.Narrower = (*Platform)(nil)
 	_ platform.Placer   = (*Platform)(nil)
 	_ platform.Resumer  = (*Platform)(nil)
+
+	_ platform.ConnectionLimiter = (*Platform)(nil)
 )
 
 // New returns a platform for cfg. It makes no API call.
@@ -82,7 +86,7 @@ func Open(at model.Place) (*Platform, error) {
 	if err := cfg.Place.Validate(); err != nil {
 		return nil, err
 	}
-	s := &site{client: compute.New(cfg)}
+	s := &site{client: compute.New(cfg), tunnels: sshhost.NewTunnels(model.MaxTunnels)}
 	s.published, s.mu.overrides = hostkeys.NewReader(s.client), map[string][]string{}
 	return &Platform{site: s, cfg: cfg, progress: &platform.Progress{}}, nil
 }
@@ -391,7 +395,8 @@ func (p *Platform) onGCE(c platform.Cluster) platform.Cluster {
 }
 
 // Observe implements platform.Platform. A machine that does not run, or that cannot be reached, is
-// listed without disks.
+// listed without disks. While the other machines respond, it does not log in to those of pools, whose labels have all
+// that it would learn.
 func (p *Platform) Observe(ctx context.Context) (map[string]platform.Machine, error) {
 	return p.observe(ctx, true)
 }
@@ -418,7 +423,7 @@ func (p *Platform) observe(ctx context.Context, clients bool) (map[string]platfo
 		}
 	}
 	for _, i := range have.Instances {
-		machines[i.Node()] = platform.Machine{Name: i.Node(), Address: i.Address, Zone: i.Zone}
+		machines[i.Node()] = platform.Machine{Name: i.Node(), Address: i.Address, Zone: i.Zone, Pool: i.Labels[model.LabelPool]}
 	}
 	keys, err := p.hostKeys(ctx, have.Instances, false)
 	if err != nil {
@@ -430,11 +435,14 @@ func (p *Platform) observe(ctx context.Context, clients bool) (map[string]platfo
 	}
 	var omitted []string
 	for _, i := range have.Instances {
-		if !clients && i.Labels[model.LabelStores] == "0" {
+		if i.Client() && (!clients || i.Labels[model.LabelPool] != "") {
 			omitted = append(omitted, i.Node())
 		}
 	}
 	on, err := way.ObserveExcept(ctx, omitted)
+	if err != nil && clients && len(omitted) > 0 { // a pool can be observed while no server responds
+		on, err = way.Observe(ctx)
+	}
 	for name, m := range on {
 		m.Zone = machines[name].Zone
 		machines[name] = m

@@ -15,6 +15,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hostkeys"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
 )
 
 // A machine's host keys are the first of these that exists:
@@ -85,16 +86,16 @@ func (p *Platform) keysOf(ctx context.Context, i model.Instance, wait bool) ([]s
 		return keys, nil
 	}
 	if !wait {
-		return p.published.Try(ctx, p.keySource(i)), nil
+		return p.published.Try(ctx, p.keySource(i, p.sshNode(i))), nil
 	}
 	p.progress.Step("node %s: waiting for machine %s to publish its host keys", i.Node(), i.Name)
-	return p.published.Await(ctx, p.keySource(i), p.cfg.BootTimeout)
+	return p.published.Await(ctx, p.keySource(i, p.sshNode(i)), p.cfg.BootTimeout)
 }
 
 // keySource returns the machine as a source of host keys.
-func (p *Platform) keySource(i model.Instance) hostkeys.Machine {
+func (p *Platform) keySource(i model.Instance, login ssh.Node) hostkeys.Machine {
 	return hostkeys.Machine{Instance: i, Announce: func(ctx context.Context, marker string) error {
-		return p.cfg.Announce(ctx, p.sshNode(i), p.cfg.Access, marker)
+		return p.cfg.Announce(ctx, login, p.cfg.Access, marker)
 	}}
 }
 

@@ -92,6 +92,11 @@ func (c communicator) Agent() *agentapi.Client {
 	})
 }
 
+// Reserve implements platform.Reserver. It does not look up an unknown machine.
+func (c communicator) Reserve(ctx context.Context) (release func()) {
+	return platform.Reserve(ctx, c.p.knownCommunicator(c.name))
+}
+
 // agentDialer is a communicator that connects to the agent's socket.
 type agentDialer interface {
 	DialAgent(context.Context) (net.Conn, error)

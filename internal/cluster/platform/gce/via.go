@@ -18,15 +18,7 @@ import (
 
 // sshNode returns how to log in to a machine, without its host keys.
 func (p *Platform) sshNode(i model.Instance) ssh.Node {
-	route := p.cfg.Route(i.Via(), i.Public)
-	if i.Via() == machines.ViaIAP {
-		route.ProxyEnv = p.client.GcloudEnv
-	}
-	route.Advice += i.DeadAdvice()
-	return ssh.Node{
-		User: p.cfg.LoginUser(i), Address: i.SSHAddress(), ClusterAddress: i.Address, Instance: i.Identity(p.cfg.Project), Route: &route,
-		LoginAdvice: func(key string) string { return p.cfg.LoginAdvice(i, key) },
-	}
+	return p.cfg.SSHNode(i, p.client.GcloudEnv, p.tunnels)
 }
 
 // verifiedNode returns how to log in to a machine that has these host keys.
@@ -34,10 +26,17 @@ func (p *Platform) verifiedNode(i model.Instance, keys []string) ssh.Node {
 	n := p.sshNode(i)
 	n.HostKeys = keys
 	if len(p.fixedKeys(i)) == 0 {
-		n.MoreHostKeys = func(ctx context.Context) ([]string, error) { return p.published.Refresh(ctx, p.keySource(i)) }
+		// This is called between two attempts to connect. Its own login uses their slot, because it could wait forever for another.
+		unlimited := p.cfg.SSHNode(i, p.client.GcloudEnv, nil)
+		n.MoreHostKeys = func(ctx context.Context) ([]string, error) {
+			return p.published.Refresh(ctx, p.keySource(i, unlimited))
+		}
 	}
 	return n
 }
+
+// KeepConnections implements platform.ConnectionLimiter.
+func (p *Platform) KeepConnections(n int) { p.tunnels.Raise(n) }
 
 // ViaNotice is model.Place.ViaNotice for this location.
 func (p *Platform) ViaNotice(via machines.Via, public bool, attribute string) *problem.Error {

@@ -65,7 +65,7 @@ func (p *Platform) CheckAttached(ctx context.Context, c platform.Cluster) error 
 		}
 		servers[n.Name] = n
 	}
-	absent := p.each(names(servers), func(n *node) error {
+	absent := p.each(ctx, names(servers), func(n *node) error {
 		var links []string
 		for _, d := range disksOf(servers[n.name]) {
 			links = append(links, linksOf(d.Match)...)

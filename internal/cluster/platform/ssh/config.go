@@ -63,6 +63,7 @@ type Route struct {
 	Jump     []sshhost.Endpoint
 	Proxy    sshhost.ProxyCommand
 	ProxyEnv func(context.Context) ([]string, error)
+	Tunnels  *sshhost.Tunnels
 	Advice   string
 }
 
@@ -184,6 +185,7 @@ func (a Access) hostConfig(n Node) sshhost.Config {
 		Jump:           route.Jump,
 		Proxy:          route.Proxy,
 		ProxyEnv:       route.ProxyEnv,
+		Tunnels:        route.Tunnels,
 		RouteAdvice:    route.Advice,
 		LoginAdvice:    n.LoginAdvice,
 		Dial:           a.Dial,

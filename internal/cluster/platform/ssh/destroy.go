@@ -56,7 +56,7 @@ func (p *Platform) dismantle(ctx context.Context, id string) error {
 	}
 	// phase runs f on the named nodes and returns those on which it succeeded.
 	phase := func(names []string, f func(*node, inspection, say) error) (well []string) {
-		_ = p.each(names, func(n *node) error {
+		_ = p.each(ctx, names, func(n *node) error {
 			err := f(n, all[n.name].inspection, p.nodeProgress(n))
 			mu.Lock()
 			defer mu.Unlock()

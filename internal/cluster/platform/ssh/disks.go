@@ -39,7 +39,7 @@ func (p *Platform) DiskTimeout() time.Duration { return p.diskTimeout }
 func (p *Platform) Recognize(ctx context.Context) ([]agentapi.Cluster, error) {
 	names := p.names()
 	disks := make([][]claim, len(names))
-	_ = p.each(names, func(n *node) error {
+	_ = p.each(ctx, names, func(n *node) error {
 		if err := n.try(ctx); err != nil {
 			return err
 		}

@@ -32,8 +32,9 @@
 //
 // If the agent of a new binary does not start, the last working binary is restored.
 //
-// Each machine has one connection, which is opened on first use and kept until Close. It also carries requests to the
-// agent. The agent's socket belongs to root, so other users reach it through sudo and "holdfast agent connect".
+// Each machine has one connection, which is opened on first use and kept until Close, unless its Route has Tunnels. It also
+// carries requests to the agent. The agent's socket belongs to root, so other users reach it through sudo and
+// "holdfast agent connect".
 //
 // The package is independent of raft, specs and Terraform, and never modifies disks itself.
 package ssh

@@ -13,6 +13,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/observer"
 )
 
 // node is one machine and the connection to it. Safe for concurrent use.
@@ -120,25 +121,43 @@ func (n *node) Agent() *agentapi.Client {
 
 // DialAgent connects to the agent's socket. It is exported for platforms that are built on this one.
 func (n *node) DialAgent(ctx context.Context) (net.Conn, error) {
+	socket := socketPath
 	if n.readOnly {
-		return n.dialAsObserver(ctx)
+		socket = observer.Socket
 	}
+	return n.dial(ctx, func() (net.Conn, error) { return n.host.DialUnix(ctx, socket) })
+}
+
+// dial logs in without waiting for a boot, and calls open.
+func (n *node) dial(ctx context.Context, open func() (net.Conn, error)) (net.Conn, error) {
+	release, err := n.host.Hold(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer release()
 	if err := n.try(ctx); err != nil {
 		return nil, err
 	}
-	return n.host.DialUnix(ctx, socketPath)
+	return open()
+}
+
+// Reserve implements platform.Reserver.
+func (n *node) Reserve(ctx context.Context) (release func()) {
+	release, err := n.host.Reserve(ctx)
+	if err != nil {
+		return func() {}
+	}
+	return release
 }
 
 // DialContext implements platform.Communicator.
 func (n *node) DialContext(ctx context.Context, network, address string) (net.Conn, error) {
-	if err := n.try(ctx); err != nil {
-		return nil, nodeError{n.name, err}
-	}
-	dial := n.host.DialContext
-	if n.readOnly { // the only address that callers dial is the engine's
-		dial = func(ctx context.Context, _, _ string) (net.Conn, error) { return n.dialAsObserver(ctx) }
-	}
-	conn, err := dial(ctx, network, address)
+	conn, err := n.dial(ctx, func() (net.Conn, error) {
+		if n.readOnly { // the only address that callers dial is the engine's
+			return n.host.DialUnix(ctx, observer.Socket)
+		}
+		return n.host.DialContext(ctx, network, address)
+	})
 	if err != nil {
 		return nil, nodeError{n.name, err}
 	}

@@ -20,14 +20,6 @@ import (
 // With Access.ReadOnly, a node logs in as observer.User, which can only connect to the agent's read-only socket. That
 // socket also serves the engine's reads. A machine whose agent does not respond is therefore never blank, but unknown.
 
-// dialAsObserver connects to the agent's read-only socket.
-func (n *node) dialAsObserver(ctx context.Context) (net.Conn, error) {
-	if err := n.try(ctx); err != nil {
-		return nil, err
-	}
-	return n.host.DialUnix(ctx, observer.Socket)
-}
-
 // identifyAsObserver is identify for read-only credentials.
 func (n *node) identifyAsObserver(ctx context.Context) (inspection, error) {
 	c, err := n.fetchClaim(ctx)
@@ -53,7 +45,7 @@ func (n *node) fetchClaim(ctx context.Context) (c observer.Claim, err error) {
 	if err != nil {
 		return c, err
 	}
-	conn, err := n.dialAsObserver(ctx)
+	conn, err := n.DialAgent(ctx)
 	if err != nil {
 		return c, err
 	}

@@ -36,7 +36,7 @@ func (p *Platform) Preflight(ctx context.Context, c platform.Cluster) error {
 		return err
 	}
 	ports := c.Ports.Beside(c.ConsulAgent)
-	wrong := p.each(names(nodes), func(n *node) error { return n.checkNetwork(ctx, ports, all[n.name].inspection) })
+	wrong := p.each(ctx, names(nodes), func(n *node) error { return n.checkNetwork(ctx, ports, all[n.name].inspection) })
 	return wrong.join(len(nodes))
 }
 
@@ -48,7 +48,7 @@ func (p *Platform) inspect(ctx context.Context, c platform.Cluster, requirements
 	for _, n := range c.Active() {
 		nodes[n.Name] = n
 	}
-	wrong := p.each(names(nodes), func(n *node) error {
+	wrong := p.each(ctx, names(nodes), func(n *node) error {
 		f, err := n.inspect(ctx, requirements)
 		if err != nil {
 			return err

@@ -195,7 +195,7 @@ func (as answers) ownership(id string) (h *platform.Ownership, known bool) {
 // SetOwnership implements platform.Platform. An unreachable machine does not prevent writes to the others.
 func (p *Platform) SetOwnership(ctx context.Context, id string, h platform.Ownership) error {
 	all := p.identifyAll(ctx, p.names(), (*node).try)
-	failed := p.each(p.names(), func(n *node) error {
+	failed := p.each(ctx, p.names(), func(n *node) error {
 		a := all[n.name]
 		if a.err != nil || a.record == nil || a.record.Cluster.ID != id || a.record.Destroying {
 			return a.err

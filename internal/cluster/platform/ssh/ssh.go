@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -81,6 +82,24 @@ func (p *Platform) Node(name string) platform.Communicator {
 		return n
 	}
 	return missingNode{name}
+}
+
+// Shell opens a person's session on a node's machine. LogIn must have succeeded.
+func (p *Platform) Shell(ctx context.Context, name string, s sshhost.Shell) error {
+	n, ok := p.nodes[name]
+	if !ok {
+		return nodeError{name, errNoMachine}
+	}
+	return n.host.Shell(ctx, s)
+}
+
+// LogIn connects to a node's machine, without waiting for a boot.
+func (p *Platform) LogIn(ctx context.Context, name string) error {
+	n, ok := p.nodes[name]
+	if !ok {
+		return nodeError{name, errNoMachine}
+	}
+	return n.try(ctx)
 }
 
 // Expect implements platform.Expecter.
@@ -164,7 +183,7 @@ func (p *Platform) Ensure(ctx context.Context, c platform.Cluster, progress func
 	}
 	machines := map[string]platform.Machine{}
 	var mu sync.Mutex // guards machines
-	failed := p.each(names(nodes), func(n *node) error {
+	failed := p.each(ctx, names(nodes), func(n *node) error {
 		asked := nodes[n.name]
 		asked.Known = all[n.name].known
 		m, err := n.ensure(ctx, c, asked, bin, all[n.name].record, p.nodeProgress(n))
@@ -203,7 +222,7 @@ func (p *Platform) resolveCluster(c platform.Cluster) (map[string]platform.Node,
 func (p *Platform) identifyAll(ctx context.Context, names []string, connect func(*node, context.Context) error) answers {
 	all := answers{}
 	var mu sync.Mutex // guards all
-	_ = p.each(names, func(n *node) error {
+	_ = p.each(ctx, names, func(n *node) error {
 		a := answer{createsUser: n.cfg.ForeignID != "" && !n.readOnly}
 		if a.err = connect(n, ctx); a.err == nil {
 			a.inspection, a.err = n.identify(ctx)
@@ -217,11 +236,15 @@ func (p *Platform) identifyAll(ctx context.Context, names []string, connect func
 }
 
 // each runs f for the named nodes concurrently and returns all errors. A failure does not cancel the other calls.
-func (p *Platform) each(names []string, f func(*node) error) errs {
+// Each call has its node reserved.
+func (p *Platform) each(ctx context.Context, names []string, f func(*node) error) errs {
 	results := make([]error, len(names))
 	var wg sync.WaitGroup
 	for i, name := range names {
-		wg.Go(func() { results[i] = f(p.nodes[name]) })
+		wg.Go(func() {
+			defer p.nodes[name].Reserve(ctx)()
+			results[i] = f(p.nodes[name])
+		})
 	}
 	wg.Wait()
 	var failed errs

@@ -40,7 +40,7 @@ type bridgeConn struct {
 func (h *Host) bridge(ctx context.Context, socket string) (net.Conn, error) {
 	ctx, cancel := h.bound(ctx)
 	defer cancel()
-	return repeat(ctx, h, h.cfg.Repeats, func(c *connection) (net.Conn, error) {
+	return h.dialHeld(ctx, func(c *connection) (net.Conn, error) {
 		sudo, err := h.needsSudo(ctx, c)
 		if err != nil {
 			return nil, err

@@ -49,6 +49,8 @@ type Config struct {
 	// Attempts, if set, is a semaphore for connection attempts. Hosts behind one jump host share it, because sshd
 	// randomly drops connections once ten are unauthenticated (MaxStartups). It is never closed.
 	Attempts chan struct{}
+	// Tunnels, if set, limits how many of the hosts that share it are connected.
+	Tunnels *Tunnels
 	// Repeats is how many times an idempotent operation is retried after a lost connection. The default is 2. A
 	// negative value disables retries.
 	Repeats int

@@ -5,7 +5,7 @@
 // and connects to addresses and Unix sockets from the machine. Package internal/cluster/platform/ssh is built on it.
 //
 // A Host has one connection, which is opened on first use and reopened after it breaks. Idempotent operations are then
-// retried. Others fail with ErrConnectionLost, because their outcome is unknown.
+// retried. Others fail with ErrConnectionLost, because their outcome is unknown. Hosts that share Tunnels take turns.
 //
 // Locally, the package appends to a known_hosts file (mode 0600, synced) when it records a key on first use, and runs
 // one process per connection if a ProxyCommand is set. On the remote machine, it creates these files next to an
@@ -37,6 +37,6 @@
 // as socat or holdfast agent connect.
 //
 // The package cannot kill a command that runs as root, because sshd does not signal it; Command.Timeout has the machine
-// kill it instead. The package does not allocate terminals, respond to password prompts, read ssh_config or copy
-// directories.
+// kill it instead. Only Shell allocates a terminal. The package does not respond to password prompts, read
+// ssh_config or copy directories.
 package sshhost

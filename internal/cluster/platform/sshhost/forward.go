@@ -50,7 +50,7 @@ func (h *Host) DialUnix(ctx context.Context, socket string) (net.Conn, error) {
 func (h *Host) forward(ctx context.Context, network, address string) (net.Conn, error) {
 	ctx, cancel := h.bound(ctx)
 	defer cancel()
-	return repeat(ctx, h, h.cfg.Repeats, func(c *connection) (net.Conn, error) {
+	return h.dialHeld(ctx, func(c *connection) (net.Conn, error) {
 		while, cancel := c.while(ctx)
 		defer cancel()
 		conn, err := c.client.DialContext(while, network, address)

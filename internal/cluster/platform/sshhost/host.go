@@ -73,18 +73,23 @@ func (h *Host) Close() error {
 }
 
 // Connect logs in, unless the connection is already open.
-func (h *Host) Connect(ctx context.Context) error {
-	_, err := h.connect(ctx, h.cfg.BootTimeout)
-	return err
-}
+func (h *Host) Connect(ctx context.Context) error { return h.logIn(ctx, h.cfg.BootTimeout) }
 
 // Try is like Connect, but makes a single attempt instead of waiting for a booting machine.
-func (h *Host) Try(ctx context.Context) error {
-	_, err := h.connect(ctx, -1)
+func (h *Host) Try(ctx context.Context) error { return h.logIn(ctx, -1) }
+
+func (h *Host) logIn(ctx context.Context, boot time.Duration) error {
+	release, err := h.Hold(ctx)
+	if err != nil {
+		return err
+	}
+	defer release()
+	_, err = h.connect(ctx, boot)
 	return err
 }
 
-// connect returns the open connection, or dials a new one. boot has the meaning of Config.BootTimeout.
+// connect returns the open connection, or dials a new one. boot has the meaning of Config.BootTimeout. The caller must
+// have called Hold.
 func (h *Host) connect(ctx context.Context, boot time.Duration) (*connection, error) {
 	ctx, cancel := h.bound(ctx)
 	defer cancel()
@@ -126,6 +131,11 @@ func (h *Host) bound(ctx context.Context) (context.Context, context.CancelFunc) 
 // repeat runs an idempotent operation, and retries it after a lost connection. The parameter times limits the number of
 // retries.
 func repeat[T any](ctx context.Context, h *Host, times int, do func(*connection) (T, error)) (T, error) {
+	release, err := h.Hold(ctx)
+	if err != nil {
+		return *new(T), err
+	}
+	defer release()
 	for {
 		var result T
 		c, err := h.connect(ctx, h.cfg.BootTimeout)

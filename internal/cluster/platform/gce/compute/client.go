@@ -30,6 +30,7 @@ import (
 	accounts "google.golang.org/api/iam/v1"
 	"google.golang.org/api/option"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/credentials"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 )
 
@@ -47,9 +48,8 @@ type Client struct {
 	once   sync.Once
 	failed error // result of open
 	http   *http.Client
-	// authorizer adds the credentials to a request without sending it. It is nil with API.Transport.
-	authorizer http.RoundTripper
-	outage     outage
+	login  *credentials.Login
+	outage outage
 	apis
 }
 
@@ -96,12 +96,15 @@ func (c *Client) open(ctx context.Context) error {
 		ctx = context.WithoutCancel(ctx) // the clients outlive the call
 		// Share one HTTP client. Otherwise each API client would load credentials and connect separately.
 		var err error
-		if c.http, err = c.authenticate(ctx); err != nil {
-			c.failed = &credentialsError{err}
+		if c.login, err = credentials.Open(ctx, c.api, c.project); err != nil {
+			c.failed = err
 			return
 		}
-		c.http.Transport = eachPath{memberListBody{c.http.Transport}}
-		options := serviceOptions(c.api, c.http)
+		c.http = &http.Client{Transport: eachPath{memberListBody{c.login}}}
+		options := []option.ClientOption{option.WithHTTPClient(c.http)}
+		if c.api.Endpoint != "" {
+			options = append(options, option.WithEndpoint(c.api.Endpoint))
+		}
 		c.failed = errors.Join(
 			opened(ctx, &c.instances, computeapi.NewInstancesRESTClient, options), opened(ctx, &c.disks, computeapi.NewDisksRESTClient, options),
 			opened(ctx, &c.firewalls, computeapi.NewFirewallsRESTClient, options), opened(ctx, &c.zones, computeapi.NewZonesRESTClient, options),
@@ -116,6 +119,14 @@ func (c *Client) open(ctx context.Context) error {
 		)
 	})
 	return c.failed
+}
+
+// GcloudEnv is credentials.Login.GcloudEnv for the client's credentials.
+func (c *Client) GcloudEnv(ctx context.Context) ([]string, error) {
+	if err := c.open(ctx); err != nil {
+		return nil, err
+	}
+	return c.login.GcloudEnv(ctx)
 }
 
 // eachPath repeats the query parameter "paths" for each changed field, as the API requires. Google's Go client sends
@@ -140,7 +151,7 @@ func (t eachPath) CloseIdleConnections() {
 
 // Close closes idle connections.
 func (c *Client) Close() {
-	c.once.Do(func() { c.failed = &credentialsError{ErrClosed} })
+	c.once.Do(func() { c.failed = &credentials.Error{Err: ErrClosed} })
 	if c.http != nil {
 		c.http.CloseIdleConnections()
 	}
@@ -181,7 +192,7 @@ func (c *Client) repeat(ctx context.Context, call, name string, each time.Durati
 		attempt, cancel := context.WithTimeout(ctx, each)
 		err := f(attempt)
 		cancel()
-		err = classify(call, name, markRefusedLogin(err))
+		err = classify(call, name, err)
 		switch now := time.Now(); {
 		case ctx.Err() != nil:
 			return err

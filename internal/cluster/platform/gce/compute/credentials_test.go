@@ -14,14 +14,15 @@ import (
 	"io"
 	"net/http"
 	"net/http/httptest"
-	"net/url"
+	"os"
+	"path/filepath"
+	"strconv"
 	"strings"
 	"sync"
 	"testing"
 	"time"
 
 	"github.com/google/go-cmp/cmp"
-	"golang.org/x/oauth2"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 )
@@ -92,13 +93,15 @@ func TestCredentials(t *testing.T) {
 	}
 	const get, generate = "/compute/v1/projects/p Bearer ", "/v1/projects/-/serviceAccounts/a@p.com:generateAccessToken Bearer "
 	for name, tc := range map[string]struct {
-		api  model.API
-		key  bool // add a service account key
-		want []string
+		api     model.API
+		key     bool   // add a service account key
+		billing string // in that key
+		want    []string
 	}{
 		"none":                {want: []string{"/compute/v1/projects/p"}},
 		"access token":        {api: model.API{AccessToken: "own"}, want: []string{get + "own"}},
 		"key":                 {key: true, want: []string{"/token", get + "exchanged"}},
+		"the file's billing":  {key: true, billing: "of-the-file", want: []string{"/token", get + "exchanged of-the-file"}},
 		"impersonation":       {api: model.API{AccessToken: "own", Impersonate: "a@p.com"}, want: []string{generate + "own", get + "impersonated"}},
 		"key, impersonation":  {key: true, api: model.API{Impersonate: "a@p.com"}, want: []string{"/token", generate + "exchanged", get + "impersonated"}},
 		"billing is optional": {api: model.API{AccessToken: "own", BillingProject: "bills"}, want: []string{get + "own"}},
@@ -113,7 +116,8 @@ func TestCredentials(t *testing.T) {
 			s := newTokenServer(t)
 			if tc.key {
 				text := pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(private)})
-				tc.api.Credentials = fmt.Appendf(nil, `{"type": "service_account", "client_email": "k@p.com", "private_key": %q, "token_uri": %q}`, text, s.URL+"/token")
+				tc.api.Credentials = fmt.Appendf(nil, `{"type": "service_account", "client_email": "k@p.com", "private_key": %q, "token_uri": %q, "quota_project_id": %q}`,
+					text, s.URL+"/token", tc.billing)
 			}
 			got, err := s.call(t, tc.api)
 			if diff := cmp.Diff(append(tc.want, tc.want[len(tc.want)-1]), got); diff != "" || err != nil {
@@ -134,12 +138,24 @@ func TestImpersonationFails(t *testing.T) {
 	}
 }
 
-// Expired default credentials are not an outage, which a plan would wait for and then only warn of.
-func TestExpiredDefaultCredentials(t *testing.T) {
-	for status, want := range map[int]error{http.StatusBadRequest: model.ErrCredentials, http.StatusServiceUnavailable: model.ErrTemporary} {
-		err := &url.Error{Op: "Get", Err: &oauth2.RetrieveError{Response: &http.Response{StatusCode: status}, ErrorCode: "invalid_grant"}}
-		if got := classify("projects.get", "p", markRefusedLogin(err)); !errors.Is(got, want) {
-			t.Errorf("status %d: %v", status, got)
+// Expired credentials are not an outage, which a plan would wait for and then only warn of.
+func TestExpiredCredentials(t *testing.T) {
+	subject := filepath.Join(t.TempDir(), "token")
+	if err := os.WriteFile(subject, []byte("jwt"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	for _, file := range []string{
+		`{"type": "authorized_user", "client_id": "i", "client_secret": "s", "refresh_token": "r", "token_uri": %q}`,
+		`{"type": "external_account", "audience": "pool", "subject_token_type": "jwt", "credential_source": {"file": ` + strconv.Quote(subject) + `}, "token_url": %q}`,
+	} {
+		for status, want := range map[int]error{http.StatusBadRequest: model.ErrCredentials, http.StatusServiceUnavailable: model.ErrTemporary} {
+			s := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) { http.Error(w, `{"error": "invalid_grant"}`, status) }))
+			c := New(model.Config{Place: model.Place{Project: "p", API: model.API{Endpoint: s.URL, Credentials: fmt.Appendf(nil, file, s.URL)}}})
+			if _, err := c.GetProject(t.Context()); !errors.Is(err, want) {
+				t.Errorf("%s with status %d: %v", file, status, err)
+			}
+			c.Close()
+			s.Close()
 		}
 	}
 }

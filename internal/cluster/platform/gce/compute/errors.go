@@ -17,6 +17,7 @@ import (
 	"cloud.google.com/go/compute/apiv1/computepb"
 	"google.golang.org/api/googleapi"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/credentials"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/shell"
@@ -107,7 +108,7 @@ func classify(call, name string, err error) error {
 		e.Class = refine(e)
 		return e
 	}
-	if own, ok := errors.AsType[*credentialsError](err); ok {
+	if own, ok := errors.AsType[*credentials.Error](err); ok {
 		e.Class, e.Text = model.ErrCredentials, own.Error()
 		return e
 	}
@@ -278,10 +279,3 @@ func WithAdvice(what string, err error) error {
 	}
 	return &problem.Cause{What: what, Err: err, Next: advice(err)}
 }
-
-// credentialsError is a failure to find or use credentials, before any call.
-type credentialsError struct{ err error }
-
-func (e *credentialsError) Error() string { return e.err.Error() }
-
-func (e *credentialsError) Unwrap() error { return e.err }

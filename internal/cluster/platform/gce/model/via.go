@@ -5,6 +5,7 @@ package model
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -20,6 +21,9 @@ import (
 
 // Via returns the way into the machine.
 func (i Instance) Via() machines.Via { return machines.Via(i.Metadata[MetaVia]) }
+
+// Client reports whether the machine is labeled as that of a client node.
+func (i Instance) Client() bool { return i.Labels[LabelStores] == "0" }
 
 // sshSources returns the sorted ranges that may reach port 22.
 func (c Config) sshSources() []string {
@@ -52,6 +56,9 @@ func (i Instance) SSHAddress() string {
 // iapCommand opens a tunnel as gcloud compute ssh does.
 var iapCommand = sshhost.ProxyCommand{"gcloud", "compute", "start-iap-tunnel", "{instance}", "{port}", "--listen-on-stdin",
 	"--project={project}", "--zone={zone}", "--verbosity=warning", "--quiet"}
+
+// MaxTunnels is how many proxy commands run for one location. Each gcloud takes about 50 MB.
+const MaxTunnels = 8
 
 // OtherWays ends the advice for a way that does not work.
 const OtherWays = ` Or choose another way in with ssh_via: "iap" (needs gcloud), "external" (external addresses), ` +
@@ -90,6 +97,22 @@ func (p Place) Route(via machines.Via, public bool) ssh.Route {
 			"machine to port 22."
 	}
 	return r
+}
+
+// SSHNode returns how to log in to a machine, without its host keys. gcloudEnv provides the credentials of IAP.
+func (c Config) SSHNode(i Instance, gcloudEnv func(context.Context) ([]string, error), tunnels *sshhost.Tunnels) ssh.Node {
+	route := c.Route(i.Via(), i.Public)
+	if i.Via() == machines.ViaIAP {
+		route.ProxyEnv = gcloudEnv
+	}
+	if len(route.Proxy) > 0 {
+		route.Tunnels = tunnels
+	}
+	route.Advice += i.DeadAdvice()
+	return ssh.Node{
+		User: c.LoginUser(i), Address: i.SSHAddress(), ClusterAddress: i.Address, Instance: i.Identity(c.Project), Route: &route,
+		LoginAdvice: func(key string) string { return c.LoginAdvice(i, key) },
+	}
 }
 
 // These errors explain why a way cannot work.
