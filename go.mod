@@ -3,7 +3,6 @@ module github.com/holdfastdb/terraform-provider-holdfast
 go 1.27.0
 
 require (
-	cloud.google.com/go/auth v0.24.9
 	cloud.google.com/go/compute v1.78.0
 	cloud.google.com/go/compute/metadata v0.10.0
 	filippo.io/age v1.4.0
@@ -62,6 +61,7 @@ require (
 	golang.org/x/oauth2 v0.38.0
 	golang.org/x/sync v0.25.0
 	golang.org/x/sys v0.51.0
+	golang.org/x/term v0.49.0
 	golang.org/x/text v0.45.0
 	golang.org/x/tools v0.54.0
 	google.golang.org/api v0.321.0
@@ -72,6 +72,7 @@ require (
 )
 
 require (
+	cloud.google.com/go/auth v0.24.9 // indirect
 	cloud.google.com/go/auth/oauth2adapt v0.3.1 // indirect
 	filippo.io/hpke v0.4.0 // indirect
 	github.com/Azure/azure-sdk-for-go/sdk/internal v1.14.0 // indirect

@@ -43,6 +43,8 @@ type Config struct {
 	// Authorize, if not nil, adds a token that is valid for the node in the request's URL. It is first called when a
 	// node rejects a request with 403. That request is then retried, and Authorize is called for every later request.
 	Authorize func(*http.Request)
+	// AlwaysAuthorize calls Authorize from the first request on, as after Client.AuthorizeAll.
+	AlwaysAuthorize bool
 	// TLS configures https connections. By default, the system's CAs are trusted. It cannot be combined with
 	// HTTPClient.
 	TLS *tls.Config
@@ -92,6 +94,9 @@ func New(cfg Config) (*Client, error) {
 			return nil, err
 		}
 		c.bases = append(c.bases, base)
+	}
+	if cfg.AlwaysAuthorize {
+		c.AuthorizeAll()
 	}
 	if c.http == nil {
 		c.http = &http.Client{Transport: roundTripper{transport(cfg.DialContext, cfg.TLS)}}

@@ -26,6 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/host"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/keys"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/operator"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/remote"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/sessions"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/snapshot"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/transfer"
@@ -104,6 +105,7 @@ func commands() command.Set {
 		host.Commands(),
 		keys.Commands(),
 		operator.Commands(),
+		remote.Commands(),
 		sessions.Commands(),
 		snapshot.Commands(),
 		transfer.Commands(),

@@ -6,6 +6,7 @@
 package command
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -126,7 +127,11 @@ func (c Command) run(ctx context.Context, env *Env, asked call) error {
 	if err != nil {
 		return err
 	}
-	err = run(ctx, args)
+	location := env.location // the help of another command would replace it
+	if err := location.check(); err != nil {
+		return err
+	}
+	err = cmp.Or(run(ctx, args), location.close())
 	switch {
 	case doubtful != "" && isUsage(err):
 		err = fmt.Errorf("%w; %s was used as the value, because no other value was given", err, doubtful)

@@ -30,6 +30,7 @@ type Env struct {
 	FlushLogs func()
 
 	commands Set
+	location *Location // of the running command, or nil
 }
 
 // Progress returns a function that writes a timestamped line to standard error. The function is safe for concurrent

@@ -5,9 +5,11 @@ package command
 
 import (
 	"crypto/x509"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
+	"net/http"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
@@ -72,7 +74,7 @@ func (env *Env) report(name string, err error) int {
 	if code, ok := errors.AsType[ExitCode](err); ok {
 		return int(code)
 	}
-	p := problem.Of(err)
+	p := problem.Of(agentRefusal(err))
 	if p.What == "" && p.Next == "" {
 		p.Next = advice(err)
 	}
@@ -81,6 +83,16 @@ func (env *Env) report(name string, err error) int {
 		return exitConfig
 	}
 	return ExitFailed
+}
+
+// agentRefusal decodes the response with which an agent refuses an observer's request. It returns any other error unchanged.
+func agentRefusal(err error) error {
+	var refusal problem.Cause
+	response, ok := errors.AsType[*api.Error](err)
+	if ok && response.Status == http.StatusForbidden && json.Unmarshal([]byte(response.Body), &refusal) == nil && refusal.What != "" {
+		return &refusal
+	}
+	return err
 }
 
 // PrintError writes p to standard error.

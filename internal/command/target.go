@@ -36,6 +36,8 @@ type Target struct {
 	Partition string
 	certs     clientCerts
 	consul    consulToken
+	location  *Location
+	oneNode   bool // see NewNodeTarget
 
 	datacenter string
 	ownerToken string // see DefaultToOwnerToken
@@ -52,7 +54,8 @@ func NewTarget(env *Env, flags *flag.FlagSet) *Target {
 // Define defines the flags of a target that is embedded in a command's options.
 func (t *Target) Define(env *Env, flags *flag.FlagSet) {
 	t.Env = env
-	flags.Var(&t.AddrFlags, "http-addr", "`address` of a node's HTTP API, host[:port], URL or unix://PATH; may be repeated or comma-separated.\nAny node serves any request. HOLDFAST_HTTP_ADDR, or "+DefaultHTTPAddr+",\nor, with -ca-file, "+defaultHTTPSAddr)
+	flags.Var(&t.AddrFlags, "http-addr", "`address` of a node's HTTP API, host[:port], URL or unix://PATH; may be repeated or comma-separated.\nAny node serves any request. HOLDFAST_HTTP_ADDR, or "+DefaultHTTPAddr+",\nor, with -ca-file, "+defaultHTTPSAddr+". With a location, the name of a node")
+	t.location = NewLocation(env, flags)
 	flags.StringVar(&t.datacenter, "datacenter", "", "`name` of the datacenter to query (default: that of the node)")
 	t.certs.define(env, flags)
 	t.consul.define(env, flags)
@@ -62,8 +65,13 @@ func (t *Target) DefinePartition(flags *flag.FlagSet) {
 	flags.StringVar(&t.Partition, "partition", "", "`name` of the partition (default \"default\")")
 }
 
-// Addrs returns the addresses in the order of the flags.
+// Addrs returns the addresses in the order of the flags. With a location, only the dialer of Config resolves them, and there
+// are none if Config fails.
 func (t *Target) Addrs() []string {
+	if t.location.given() {
+		cfg, _ := t.locatedConfig(context.Background())
+		return cfg.Addresses
+	}
 	list, _ := t.addrs()
 	if theirs := t.consulAddress(); theirs != "" && t.lacksHTTPS(list[0]) {
 		return []string{theirs}
@@ -118,7 +126,12 @@ func (t *Target) complete(address string) string {
 }
 
 // Config returns the client configuration shared by all nodes, with the specified certificates and token.
-func (t *Target) Config() (api.Config, error) {
+func (t *Target) Config() (api.Config, error) { return t.config(context.Background()) }
+
+func (t *Target) config(ctx context.Context) (api.Config, error) {
+	if t.location.given() {
+		return t.locatedConfig(ctx)
+	}
 	secure, err := t.certs.config()
 	if err != nil {
 		return api.Config{}, err
@@ -152,7 +165,7 @@ func (t *Target) Config() (api.Config, error) {
 // Client returns a client for the addresses, a context that expires after CallTimeout, and a function that releases
 // both.
 func (t *Target) Client(ctx context.Context) (*api.Client, context.Context, context.CancelFunc, error) {
-	cfg, err := t.Config()
+	cfg, err := t.config(ctx)
 	if err != nil {
 		return nil, nil, nil, err
 	}
@@ -244,6 +257,9 @@ func (c *clientCerts) config() (*tls.Config, error) {
 // DefaultToOwnerToken makes the target use the owner token of the agent at socket, and reports whether it does.
 // It does not if the user gave a token, if an address may be another machine's, or if the agent does not provide one.
 func (t *Target) DefaultToOwnerToken(ctx context.Context, socket string) bool {
+	if t.location.given() { // each node's own token is the default there
+		return false
+	}
 	if header, err := t.consul.header(t.Env); err != nil || header.Get("X-Consul-Token") != "" || !allLocal(t.Addrs()) {
 		return false
 	}

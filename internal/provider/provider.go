@@ -26,6 +26,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/local"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/reach"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/clientcert"
@@ -80,11 +81,7 @@ func onThisMachine(directory string) (platform.Platform, error) {
 
 // overSSH returns the SSH platform for the machines, using the provider's configuration.
 func overSSH(a Access, machines map[string]spec.Machine) (platform.Platform, error) {
-	nodes := map[string]ssh.Node{}
-	for name, m := range machines {
-		nodes[name] = ssh.Node{User: m.User, Address: m.Address, Port: m.Port, HostKeys: m.HostKeys, ClusterAddress: m.ClusterAddress, ForeignID: m.InstanceID}
-	}
-	return ssh.New(ssh.Config{Nodes: nodes, Access: ssh.Access(a)})
+	return ssh.New(ssh.Config{Nodes: reach.Logins(machines), Access: ssh.Access(a)})
 }
 
 type model struct {

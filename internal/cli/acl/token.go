@@ -281,7 +281,7 @@ and agent that is set. The type replication is accepted, and has no effect.
 
   $ holdfast acl set-agent-token dns @dns.token`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
-		t := command.NewTarget(env, flags)
+		t := command.NewNodeTarget(env, flags)
 		return func(ctx context.Context, args []string) error {
 			if len(args) != 2 {
 				return command.Usage("expected a type and a secret")

@@ -26,7 +26,7 @@ maintenance mode there.
   $ holdfast maint -disable
   $ holdfast maint -enable -service web`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
-		t := command.NewTarget(env, flags)
+		t := command.NewNodeTarget(env, flags)
 		enable := flags.Bool("enable", false, "enable maintenance mode")
 		disable := flags.Bool("disable", false, "disable maintenance mode")
 		reason := flags.String("reason", "", "with -enable: the reason, as free `text`")

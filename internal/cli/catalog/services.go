@@ -65,7 +65,7 @@ updated.
   $ holdfast services register -name web -port 80 -tag v1
   $ holdfast services register web.json` + serviceFileHelp,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
-		t := command.NewTarget(env, flags)
+		t := command.NewNodeTarget(env, flags)
 		var s api.ServiceRegistration
 		flags.StringVar(&s.Name, "name", "", "`name` of the service, instead of a file")
 		flags.StringVar(&s.ID, "id", "", "`ID` of the service (default: its name)")
@@ -113,7 +113,7 @@ external service, use holdfast catalog deregister.
   $ holdfast services deregister -id web
   $ holdfast services deregister web.json`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
-		t := command.NewTarget(env, flags)
+		t := command.NewNodeTarget(env, flags)
 		id := flags.String("id", "", "`ID` of the service, instead of a file")
 		return func(ctx context.Context, args []string) error {
 			if (*id == "") == (len(args) == 0) {

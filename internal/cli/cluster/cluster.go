@@ -37,13 +37,13 @@ created, and return it to Terraform later.
 // fileOptions holds the flags and environment shared by the commands that take a cluster file.
 type fileOptions struct {
 	env    *command.Env
-	access machineAccess
+	access command.MachineAccess
 	asJSON bool
 }
 
 func (o *fileOptions) define(env *command.Env, flags *flag.FlagSet) {
 	o.env = env
-	o.access.define(flags)
+	o.access.Define(flags)
 	flags.BoolVar(&o.asJSON, "json", false, "print JSON")
 }
 
@@ -63,7 +63,7 @@ func (o *fileOptions) read(args []string) (*manage.Cluster, []problem.Error, err
 	if err != nil {
 		return nil, nil, err
 	}
-	c := &manage.Cluster{Want: f.Spec, Binary: f.Spec.Binary, Secrets: f.Secrets, Certificates: f.Certificates, Open: o.access.open(), Create: f.Create, Update: f.Update, Delete: f.Delete}
+	c := &manage.Cluster{Want: f.Spec, Binary: f.Spec.Binary, Secrets: f.Secrets, Certificates: f.Certificates, Open: opener(&o.access), Create: f.Create, Update: f.Update, Delete: f.Delete}
 	if c.Binary == "" {
 		if runtime.GOOS != "linux" {
 			return nil, nil, command.Refuse("the nodes cannot run this binary, which is for "+runtime.GOOS, "Set binary in the cluster file to a holdfast for Linux.")

@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package cluster implements `holdfast cluster`: plan, apply, status and destroy from a configuration file, without
-// Terraform. It is the only group of commands that uses the platforms.
+// Terraform.
 package cluster
 
 import "github.com/holdfastdb/terraform-provider-holdfast/internal/command"

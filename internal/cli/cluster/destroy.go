@@ -30,7 +30,7 @@ destroy it with Terraform.
   $ holdfast cluster destroy cluster.hcl`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		var o fileOptions
-		o.access.define(flags)
+		o.access.Define(flags)
 		o.env = env
 		approval := command.NewApproval(env, flags, command.RefuseUnattended)
 		return func(ctx context.Context, args []string) error {

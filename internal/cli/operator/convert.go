@@ -36,6 +36,7 @@ its data disk responds again, it waits up to 3 minutes for that disk to catch up
   $ sudo holdfast operator convert-log -http-addr https://10.0.0.1:8501 -ca-file ca.crt`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		t := command.NewTarget(env, flags)
+		t.RunsOnNode()
 		socket := flags.String("agent-socket", units.DefaultSocket, "`path` of the agent's socket")
 		force := flags.Bool("force", false, "skip the check of the other servers; writes may stop during the conversion")
 		asJSON := flags.Bool("json", false, "print JSON")

@@ -26,7 +26,7 @@ this automatically. Without -for or -cancel, it shows what the load balancer's h
   $ holdfast operator drain
   $ holdfast operator drain -cancel`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
-		t := command.NewTarget(env, flags)
+		t := command.NewNodeTarget(env, flags)
 		duration := flags.Duration("for", 0, "drain the node for this `duration`, at most 24h")
 		cancel := flags.Bool("cancel", false, "cancel the drain")
 		show := command.Show(t, flags, func(ctx context.Context, c *api.Client) (*api.LoadBalancer, error) {

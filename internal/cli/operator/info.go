@@ -27,7 +27,7 @@ the whole cluster, see holdfast status.
   $ holdfast info
   $ holdfast info | grep leader`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
-		t := command.NewTarget(env, flags)
+		t := command.NewNodeTarget(env, flags)
 		return command.Show(t, flags, func(ctx context.Context, c *api.Client) (map[string]map[string]string, error) { return c.Stats(ctx) }, func(out io.Writer, stats map[string]map[string]string) error {
 			for _, group := range slices.Sorted(maps.Keys(stats)) {
 				printable.Fprintf(out, "%s:\n", group)
@@ -49,7 +49,7 @@ its engine automatically.
 
   $ holdfast reload -http-addr 127.0.0.1:8500`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
-		t := command.NewTarget(env, flags)
+		t := command.NewNodeTarget(env, flags)
 		return t.Action(func(ctx context.Context, c *api.Client) error {
 			needRestart, err := c.ReloadAndReport(ctx)
 			if err != nil {
@@ -72,7 +72,7 @@ var monitorCommand = command.Command{
   $ holdfast monitor
   $ holdfast monitor -log-level debug -http-addr 127.0.0.1:8500`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
-		t := command.NewTarget(env, flags)
+		t := command.NewNodeTarget(env, flags)
 		level := flags.String("log-level", "info", "minimum log `level`: trace, debug, info, warn or error")
 		asJSON := flags.Bool("log-json", false, "print each line as JSON")
 		return command.WithoutArgs(func(ctx context.Context) error {

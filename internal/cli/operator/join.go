@@ -26,7 +26,7 @@ A node that has a cluster joins another one only if that has replaced its own. O
 
   $ holdfast join 10.0.0.2`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
-		t := command.NewTarget(env, flags)
+		t := command.NewNodeTarget(env, flags)
 		otherCluster := flags.Bool("other-cluster", false, "move a client node to the cluster of the server at ADDRESS")
 		return func(ctx context.Context, args []string) error {
 			switch {
@@ -61,7 +61,7 @@ it remains a voter, and the command reports that.
 
   $ holdfast leave -http-addr 127.0.0.1:8500`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
-		t := command.NewTarget(env, flags)
+		t := command.NewNodeTarget(env, flags)
 		return t.Action(func(ctx context.Context, c *api.Client) error {
 			kept, err := c.Leave(ctx)
 			if err != nil {

@@ -41,6 +41,7 @@ replacements as usual, for example with terraform apply.`,
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		r := recovery{}
 		r.Define(env, flags)
+		r.RunsOnNode()
 		r.DefinePartition(flags)
 		flags.Lookup("partition").Usage = "`name` of the partition (default: all partitions)"
 		flags.StringVar(&r.socket, "agent-socket", units.DefaultSocket, "`path` of the agent's socket, used to restart the engine")

@@ -49,6 +49,7 @@ lost writes, that directory may have their last copy: save them first with holdf
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		r := reset{}
 		r.Define(env, flags)
+		r.RunsOnNode()
 		flags.StringVar(&r.dir, "dir", units.DefaultDir, "the agent's `directory`, if the node has an agent")
 		r.approval = command.NewApproval(env, flags, command.RefuseUnattended)
 		return func(ctx context.Context, args []string) error {
