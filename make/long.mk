@@ -109,7 +109,7 @@ suite.terraform-modules = scripts/module.sh "$(TERRAFORM)" $(BIN) $(CLOUDS)$(if 
 
 GCE_FAULTS := TestKilledRecovery|TestEdits
 
-deps.gce  = containers balancer
+deps.gce  = containers balancer browser
 suite.gce = $(call on_path,FIND_PACKER) gcloud=$${HOLDFAST_TEST_GCLOUD:-$$($(FIND_GCLOUD))}; HOLDFAST_TEST_GCLOUD=$$gcloud \
   $(if $(ARGS),$(call long,./test/gce),scripts/separately.sh $(CPUS) 50m ./test/gce '$(GCE_FAULTS)' $(REPORT))
 

@@ -25,7 +25,7 @@ var (
 )
 
 // connectionFlags are shared by all commands that call a node.
-var connectionFlags = []string{"-ca-file", "-client-cert", "-client-key", "-datacenter", "-http-addr", "-tls-server-name", "-token-file"}
+var connectionFlags = []string{"-ca-file", "-client-cert", "-client-key", "-datacenter", "-http-addr", "-location", "-tls-server-name", "-token-file"}
 
 // coveredElsewhere lists the commands whose description repeats another page. The text starting at from is replaced by
 // link.

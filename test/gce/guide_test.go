@@ -66,6 +66,7 @@ func TestGuide(t *testing.T) {
 			t.Errorf("the application's write: %s", out)
 		}
 		wait.Within(t, time.Minute, "the bucket has a backup", backups.hasBackup)
+		g.followRunbook()
 		g.handOver(filepath.Join(g.tf.Path, "..", ".."), "module.orders")
 	})
 }

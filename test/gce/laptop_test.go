@@ -84,7 +84,7 @@ func (c *cloud) serviceAccountKey() string {
 }
 
 // realGcloud returns the variables with which Terraform uses Google's gcloud, pointed at the emulator's relay, if it is installed.
-func realGcloud(t *testing.T, endpoint string) []string {
+func realGcloud(t testing.TB, endpoint string) []string {
 	t.Helper()
 	if os.Getenv(gcloudVariable) == "" {
 		t.Logf("%s is not set, so the emulator's gcloud opens the tunnels", gcloudVariable)

@@ -6,6 +6,7 @@
 package gce
 
 import (
+	"encoding/json"
 	"fmt"
 	"os"
 	"os/exec"
@@ -160,6 +161,33 @@ func (d driftCheck) checkLimits() {
 	} {
 		if out := d.send(client, request); !strings.Contains(out, "HTTP/1.1 "+status) || strings.Contains(out, sensitive) || strings.Contains(out, "uid=") {
 			t.Errorf("%s: want status %s and no secret, got:\n%s", request, status, out)
+		}
+	}
+	d.checkCommandLine()
+}
+
+// checkCommandLine checks what the key can do with a location.
+func (d driftCheck) checkCommandLine() {
+	t := d.t
+	t.Helper()
+	var state struct {
+		Outputs struct{ Location struct{ Value string } }
+	}
+	must(t, json.Unmarshal([]byte(readFile(t, filepath.Join(d.tf.Path, "terraform.tfstate"))), &state))
+	const refused = "can neither change a node nor read its secrets"
+	for line, want := range map[string]struct {
+		code int
+		text string
+	}{
+		"status": {0, "leader"}, "acl policy read -name app": {0, "key_prefix"},
+		"kv get app/secret": {1, refused}, "kv put app/secret other": {1, refused}, "acl token list": {1, refused},
+		"ssh a id": {1, "no shell"}, "console": {1, "cannot read the console"},
+	} {
+		cmd := exec.CommandContext(t.Context(), terraform.Built(t), strings.Fields(line)...)
+		cmd.Env = append(slices.Clone(d.tf.Env), "HOLDFAST_LOCATION="+state.Outputs.Location.Value, "HOLDFAST_READ_ONLY=true", "HOLDFAST_SSH_PRIVATE_KEY_FILE="+d.keyFile)
+		out, err := cmd.CombinedOutput()
+		if cmd.ProcessState.ExitCode() != want.code || !strings.Contains(string(out), want.text) || strings.Contains(string(out), sensitive) {
+			t.Errorf("holdfast %s: want %+v and no secret, got %v:\n%s", line, want, err, out)
 		}
 	}
 }

@@ -22,7 +22,7 @@ import (
 const suite = "bookworm"
 
 var packages = []string{
-	"systemd", "systemd-sysv", "dbus", "udev", "openssh-server", "sudo", "procps", "iproute2", "kmod", "login", "passwd", "ca-certificates",
+	"systemd", "systemd-sysv", "dbus", "udev", "openssh-server", "sudo", "procps", "iproute2", "kmod", "login", "passwd", "ca-certificates", "curl",
 	"util-linux", "fdisk", "e2fsprogs", "xfsprogs", "google-guest-agent", "google-compute-engine-oslogin",
 }
 
