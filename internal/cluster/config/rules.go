@@ -62,7 +62,7 @@ var rules = map[string]Rule{
 	"GCE.project": Project, "GCE.user": UserName, "GCE.kms_key": KMSKey, "GCE.boot_disk_gb": between(10, 2048),
 	"GCE.zones": NotEmpty, "GCE.zones[]": Zone, "Node.zone": Zone,
 	"GCE.machine_type": MachineType, "Node.machine_type": MachineType, "Node.data_disk_type": oneOf(machines.LocalSSD),
-	"GCE.ssh_via": SSHVia, "GCE.service_account": serviceAccount, "GCE.scopes[]": scope,
+	"GCE.ssh_via": SSHVia, "GCE.service_account": ServiceAccount, "GCE.scopes[]": Scope,
 	"GCE.public_key": publicKeys, "GCE.ssh_ranges": NotEmpty, "GCE.instance_groups[]": NotEmpty, "Node.subnetwork": NotEmpty, "Node.image": NotEmpty,
 	"GCE.ssh_ranges[]": addressRange, "GCE.client_ranges[]": addressRange, "GCE.dns_ranges[]": addressRange, "GCE.datacenter_ranges[]": addressRange,
 	"GCE.tags[]": CloudName("tag"), "GCE.client_tags[]": CloudName("tag"), "GCE.dns_tags[]": CloudName("tag"), "GCE.datacenter_tags[]": CloudName("tag"),
@@ -104,6 +104,13 @@ var (
 	MachineType = after(machines.MachineType, CloudName("machine type"))
 	SSHVia      = oneOf(string(machines.ViaIAP), string(machines.ViaExternal), string(machines.ViaJump), string(machines.ViaInternal))
 	DiskKind    = after(machines.DiskType, CloudName("type of a disk"))
+	// Scope and ServiceAccount accept the spellings of Google's provider.
+	Scope          = holds("scope", "neither the URL of an OAuth scope nor an alias", "Use a URL such as https://www.googleapis.com/auth/cloud-platform, or an alias such as cloud-platform or storage-rw.", machines.IsScope)
+	ServiceAccount = after(machines.Account, holds("service account", "not an email address", "Use the account's email address, or default for the project's default service account.", func(value string) bool {
+		return value == "" || value == machines.DefaultAccount || machines.IsEmail(value)
+	}))
+	// StorageLocation is where an image is stored.
+	StorageLocation = matches("storage location", `^(asia|eu|us|[a-z]+-[a-z]+[0-9]+)$`, "neither a region nor a multi-region", "Specify a region such as us-east4, or one of asia, eu and us.")
 )
 
 var (
@@ -122,10 +129,6 @@ var (
 		_, err := spec.HostKey(line)
 		return err
 	})
-	scope          = holds("scope", "neither the URL of an OAuth scope nor an alias", "Use a URL such as https://www.googleapis.com/auth/cloud-platform, or an alias such as cloud-platform or storage-rw.", machines.IsScope)
-	serviceAccount = after(machines.Account, holds("service account", "not an email address", "Use the account's email address, or default for the project's default service account.", func(value string) bool {
-		return value == "" || value == machines.DefaultAccount || machines.IsEmail(value)
-	}))
 	publicKeys = holds("public key", "not in the format of authorized_keys", `Use the content of the key's .pub file, such as file("~/.ssh/id_ed25519.pub"), with one key per line.`, func(value string) bool {
 		lines := machines.PublicKeys(value)
 		return len(lines) > 0 && !slices.ContainsFunc(lines, func(line string) bool {

@@ -28,8 +28,10 @@ type model struct {
 	Secrets   types.Map    `tfsdk:"provision_secrets"`
 	Triggers  types.Map    `tfsdk:"triggers"`
 
-	Family types.String `tfsdk:"family"`
-	Labels types.Map    `tfsdk:"labels"`
+	Location types.String `tfsdk:"storage_location"`
+	Family   types.String `tfsdk:"family"`
+	Labels   types.Map    `tfsdk:"labels"`
+	UsedIn   types.Set    `tfsdk:"used_in_projects"`
 
 	Zone        types.String `tfsdk:"zone"`
 	MachineType types.String `tfsdk:"machine_type"`
@@ -42,6 +44,10 @@ type model struct {
 	User        types.String `tfsdk:"user"`
 	OSLogin     types.Bool   `tfsdk:"os_login"`
 	KMSKey      types.String `tfsdk:"kms_key"`
+	Account     types.String `tfsdk:"service_account"`
+	Scopes      types.List   `tfsdk:"scopes"`
+	KeepFailed  types.Bool   `tfsdk:"keep_failed_machine"`
+	LogFile     types.String `tfsdk:"log_file"`
 
 	ID        types.String   `tfsdk:"id"`
 	ImageName types.String   `tfsdk:"image_name"`
@@ -68,8 +74,19 @@ func (m *model) imageSpec(ctx context.Context, ds *diag.Diagnostics) (gcemodel.I
 		return gcemodel.ImageSpec{}, false
 	}
 	r := gcemodel.ImageSpec{Name: m.Name.ValueString(), Source: m.Source.ValueString(), SizeGB: m.DiskGB.ValueInt64(), Steps: m.steps(ctx, ds),
-		Triggers: stringMap(ctx, m.Triggers, ds), Family: m.Family.ValueString(), Labels: stringMap(ctx, m.Labels, ds)}
+		Triggers: stringMap(ctx, m.Triggers, ds), Family: m.Family.ValueString(), Labels: stringMap(ctx, m.Labels, ds),
+		Location: m.Location.ValueString(), UsedIn: m.otherProjects()}
 	return r, !ds.HasError()
+}
+
+// otherProjects returns the known elements of used_in_projects, except the image's own project.
+func (m *model) otherProjects() (all []string) {
+	for _, v := range m.UsedIn.Elements() {
+		if project, ok := v.(types.String); ok && project.ValueString() != "" && !project.Equal(m.Project) {
+			all = append(all, project.ValueString())
+		}
+	}
+	return all
 }
 
 // steps decodes the provisioning steps, which must be known.
@@ -98,12 +115,17 @@ func stringMap(ctx context.Context, m types.Map, ds *diag.Diagnostics) (out map[
 
 // buildMachine returns the settings of the build machine, or false if one of them is not known yet.
 func (m *model) buildMachine(ctx context.Context, ds *diag.Diagnostics) (gce.BuildMachine, bool) {
-	if !known(ctx, m.Zone, m.MachineType, m.Network, m.Subnetwork, m.BootDisk, m.Tags, m.External, m.SSHVia, m.User, m.OSLogin, m.KMSKey) {
+	if !known(ctx, m.Zone, m.MachineType, m.Network, m.Subnetwork, m.BootDisk, m.Tags, m.External, m.SSHVia, m.User, m.OSLogin, m.KMSKey, m.Account, m.Scopes) {
 		return gce.BuildMachine{}, false
 	}
 	o := gce.BuildMachine{Zone: machines.Zone(m.Zone.ValueString()), MachineType: machines.MachineType(m.MachineType.ValueString()), Network: m.Network.ValueString(), Subnetwork: m.Subnetwork.ValueString(),
 		DiskType: machines.DiskType(m.BootDisk.ValueString()), External: m.External.ValueBool(), User: m.User.ValueString(), OSLogin: m.OSLogin.ValueBool(), KMSKey: m.KMSKey.ValueString()}
 	o.SSHVia = machines.Via(m.SSHVia.ValueString())
+	o.ServiceAccount, o.KeepFailed = machines.Account(m.Account.ValueString()), m.KeepFailed.ValueBool()
+	if !m.Scopes.IsNull() {
+		ds.Append(m.Scopes.ElementsAs(ctx, &o.Scopes, false)...)
+		o.Scopes = machines.Scopes(o.Scopes)
+	}
 	if !m.Tags.IsNull() {
 		ds.Append(m.Tags.ElementsAs(ctx, &o.Tags, false)...)
 	}
@@ -115,7 +137,7 @@ func (m *model) show(ctx context.Context, i gcemodel.Image, ds *diag.Diagnostics
 	m.ImageName, m.Image = types.StringValue(i.Name), types.StringValue("projects/"+m.Project.ValueString()+"/global/images/"+i.Name)
 	m.ID = types.StringValue(m.Project.ValueString() + "/" + i.Name)
 	m.MadeFrom, m.Binary = types.StringValue(i.Source), types.StringValue(i.Binary)
-	m.Name = types.StringValue(i.SpecName)
+	m.Name, m.Location = types.StringValue(i.SpecName), types.StringValue(i.Location)
 	if i.Family != "" || !m.Family.IsNull() {
 		m.Family = types.StringValue(i.Family)
 	}
@@ -123,6 +145,15 @@ func (m *model) show(ctx context.Context, i gcemodel.Image, ds *diag.Diagnostics
 		labels, more := types.MapValueFrom(ctx, types.StringType, i.Labels)
 		ds.Append(more...)
 		m.Labels = labels
+	}
+}
+
+// withoutImage makes m the state of a failed build.
+func (m *model) withoutImage() {
+	none := types.StringNull()
+	m.ID, m.ImageName, m.Image, m.MadeFrom, m.Binary = none, none, none, none, none
+	if m.Location.IsUnknown() {
+		m.Location = none
 	}
 }
 

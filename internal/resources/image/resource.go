@@ -4,9 +4,11 @@
 // Package image implements the resource holdfast_image: a Compute Engine image for the machines of a holdfast_cluster.
 // It contains the agent, the engine and the results of the provisioning steps.
 //
-// The image's name is derived from the attributes that determine its content. A plan that changes the content therefore
-// shows a new name, and an existing image with that name is the desired one. The other attributes (build machine,
-// family and labels) do not affect the content, and never cause a replacement.
+// The image's name is derived from the attributes that determine its content, so the name in the state shows whether a plan
+// must replace it. The other attributes (build machine, family and labels) never cause a replacement.
+//
+// Create always builds. With create_before_destroy, Terraform's calls during the apply of -replace are the same as for a new
+// resource, so Create cannot tell when an existing image would do.
 package image
 
 import (
@@ -16,6 +18,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
@@ -31,6 +34,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/shell"
 )
 
 // Default timeouts, which the "timeouts" attribute overrides.
@@ -128,18 +132,13 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	name := types.StringUnknown()
-	if ok {
-		name = types.StringValue(recipe.Image())
-	}
-	if name.Equal(was) {
+	if ok && recipe.Describes(was.ValueString()) {
 		return
 	}
-	resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("image_name"), name)...)
-	for _, unknown := range []string{"id", "image", "made_from", "binary_sha256"} {
+	for _, unknown := range []string{"id", "image_name", "image", "made_from", "binary_sha256"} {
 		resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root(unknown), types.StringUnknown())...)
 	}
-	if !was.IsNull() {
+	if !req.State.Raw.IsNull() {
 		resp.RequiresReplace = append(resp.RequiresReplace, path.Root("image_name"))
 	}
 	oven, ovenKnown := m.buildMachine(ctx, &resp.Diagnostics)
@@ -161,23 +160,46 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 		for _, notice := range b.Skipped(ctx, recipe, oven) {
 			resp.Diagnostics.Append(diags.Warning(notice))
 		}
+		err = planName(ctx, b, recipe, req, resp)
 	}
 	if err != nil && !errors.Is(err, env.ErrUnknown) {
 		resp.Diagnostics.Append(diags.Error(problem.From("The image cannot be created", err, "This step changed nothing.")))
 	}
 }
 
-// heldKey is the private state key of the image's owner ID.
+// planName names the new image, unless its content has been built before. The name then depends on whether the apply deletes that
+// build first.
+func planName(ctx context.Context, b *gce.Builder, recipe gcemodel.ImageSpec, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) error {
+	builds, err := b.Builds(ctx, recipe)
+	if err != nil {
+		return err
+	}
+	if len(builds) == 0 {
+		resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("image_name"), recipe.Image())...)
+		return nil
+	}
+	// The plan of a replacement has no prior state, but the private state of the replaced resource.
+	replaced, ds := req.Private.GetKey(ctx, heldKey)
+	resp.Diagnostics.Append(ds...)
+	if len(replaced) == 0 {
+		warnOfEarlierBuild(builds, &resp.Diagnostics)
+	}
+	return nil
+}
+
+// heldKey is the private state key of what the resource must remove.
 const heldKey = "hold"
 
 type held struct {
-	Hold string `json:"hold"`
+	Hold    string `json:"hold"`              // the image's owner ID
+	Machine string `json:"machine,omitempty"` // the machine that a failed build has kept, instead of an image
+	Zone    string `json:"zone,omitempty"`    // of that machine
 }
 
-func encode(hold string) []byte {
-	b, err := json.Marshal(held{hold})
+func (h held) encode() []byte {
+	b, err := json.Marshal(h)
 	if err != nil {
-		return nil // encoding a string cannot fail
+		return nil // encoding strings cannot fail
 	}
 	return b
 }
@@ -199,30 +221,60 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 		}
 		return
 	}
-	fail := func(err error) {
-		resp.Diagnostics.Append(diags.Error(problem.From("The image could not be created", err, "Apply again: it removes leftover resources and starts over.")))
-	}
 	b, err := r.builder(&m)
 	if err == nil {
 		with.Binary, err = r.env.FindBinary("")
 	}
 	if err != nil {
-		fail(err)
+		resp.Diagnostics.Append(diags.Error(problem.From(notCreated, err, "Apply again.")))
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
-	var made gcemodel.Image
-	if _, err = b.Bake(ctx, recipe, with, r.progress(ctx, &m)); err == nil {
-		made, err = b.Change(ctx, recipe, r.progress(ctx, &m)) // an adopted image may have a different family
+	made, err := r.bake(ctx, b, &m, recipe, with, &resp.Diagnostics)
+	if kept, ok := errors.AsType[*gce.KeptError](err); ok {
+		// Terraform stores the state of a failed creation as tainted, so the next apply or destroy calls Delete.
+		m.withoutImage()
+		resp.Diagnostics.Append(keptMachineNotice(kept))
+		resp.Diagnostics.Append(resp.Private.SetKey(ctx, heldKey, held{Machine: kept.Machine, Zone: oven.Zone}.encode())...)
+		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 	}
 	if err != nil {
-		fail(err)
 		return
 	}
 	m.show(ctx, made, &resp.Diagnostics)
-	resp.Diagnostics.Append(resp.Private.SetKey(ctx, heldKey, encode(made.OwnerID))...)
+	resp.Diagnostics.Append(resp.Private.SetKey(ctx, heldKey, held{Hold: made.OwnerID}.encode())...)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+	_, err = b.Supersede(ctx, recipe, made, r.progress(ctx, &m))
+	warnOfRemainingImages(err, &resp.Diagnostics)
+}
+
+const notCreated = "The image could not be created"
+
+// bake builds the image with a log file, and adds a failure to ds.
+func (r *Resource) bake(ctx context.Context, b *gce.Builder, m *model, recipe gcemodel.ImageSpec, with gce.BuildInputs, ds *diag.Diagnostics) (gcemodel.Image, error) {
+	report, file := r.progress(ctx, m), m.logPath()
+	report("logging the build to " + file)
+	log := openLog(file)
+	made, err := b.Bake(ctx, recipe, with, func(line string) {
+		report(line)
+		log.add(line)
+	})
+	if err != nil {
+		log.add("the build failed: " + err.Error())
+	}
+	logErr := log.close()
+	if logErr != nil {
+		ds.Append(diags.Warning(problem.From("The build's log could not be written", logErr, "Set log_file to a writable path.")))
+	}
+	if err != nil {
+		failure := problem.From(notCreated, err, "Apply again: it removes leftover resources and starts over.")
+		if logErr == nil {
+			failure.Next = strings.TrimSpace(failure.Next + "\n\nThe output of all steps is in " + file + ".")
+		}
+		ds.Append(diags.Error(failure))
+	}
+	return made, err
 }
 
 func (r *Resource) progress(ctx context.Context, m *model) func(string) {
@@ -233,7 +285,7 @@ func (r *Resource) progress(ctx context.Context, m *model) func(string) {
 func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
 	var m model
 	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
-	if resp.Diagnostics.HasError() {
+	if resp.Diagnostics.HasError() || m.ImageName.IsNull() { // a failed build has no image
 		return
 	}
 	b, err := r.builder(&m)
@@ -256,7 +308,7 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	}
 }
 
-// Update implements resource.Resource. Only the family and the labels affect the existing image.
+// Update implements resource.Resource. Only the family, the labels and used_in_projects affect the existing image.
 func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
 	var m model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
@@ -271,21 +323,27 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	b, err := r.builder(&m)
 	var is gcemodel.Image
 	if err == nil {
-		is, err = b.Change(ctx, recipe, r.progress(ctx, &m))
+		is, err = b.Change(ctx, recipe, m.ImageName.ValueString(), r.progress(ctx, &m))
 	}
 	if err != nil {
 		resp.Diagnostics.Append(diags.Error(problem.From("The image could not be updated", err, "Apply again.")))
 		return
 	}
+	planned := m.Location // null if a state of 0.6.0 was not refreshed
 	m.show(ctx, is, &resp.Diagnostics)
+	if !planned.IsUnknown() {
+		m.Location = planned
+	}
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+	_, err = b.Collect(ctx, recipe.Name, r.progress(ctx, &m))
+	warnOfRemainingImages(err, &resp.Diagnostics)
 }
 
-// Delete implements resource.Resource.
+// Delete implements resource.Resource. An image that may be in use outlives the resource.
 func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
 	var m model
 	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
-	kept, ds := req.Private.GetKey(ctx, heldKey)
+	private, ds := req.Private.GetKey(ctx, heldKey)
 	resp.Diagnostics.Append(ds...)
 	timeout, ds := m.Timeouts.Delete(ctx, changeTimeout)
 	resp.Diagnostics.Append(ds...)
@@ -293,15 +351,21 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 		return
 	}
 	var h held
-	if err := json.Unmarshal(kept, &h); err != nil {
+	if err := json.Unmarshal(private, &h); err != nil {
 		resp.Diagnostics.AddError("The image cannot be deleted", "The state has no owner ID for it, which is a bug in the provider: please report it. The image was not modified.")
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	b, err := r.builder(&m)
-	if err == nil {
-		err = b.Delete(ctx, m.Name.ValueString(), m.ImageName.ValueString(), h.Hold, r.progress(ctx, &m))
+	switch {
+	case err != nil:
+	case h.Machine != "":
+		err = b.Discard(ctx, m.Name.ValueString(), h.Zone, h.Machine, r.progress(ctx, &m))
+	default:
+		var kept []gcemodel.Retention
+		kept, err = b.Retire(ctx, m.Name.ValueString(), m.ImageName.ValueString(), h.Hold, r.progress(ctx, &m))
+		warnOfKeptImage(m.ImageName.ValueString(), kept, &resp.Diagnostics)
 	}
 	if err != nil {
 		resp.Diagnostics.Append(diags.Error(problem.From("The image could not be deleted", err, "Destroy it again.")))
@@ -332,10 +396,14 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	case is.SpecName == "" || is.OwnerID == "":
 		refuse(diags.Error(problem.Error{What: "The image was not created by holdfast_image", Why: req.ID + " lacks the required labels", Next: "Use it directly in gce.image of holdfast_cluster, which needs no resource."}))
 		return
+	case is.Retired:
+		refuse(diags.Error(problem.Error{What: "The image was replaced or destroyed", Why: req.ID + " is deleted once nothing uses it",
+			Next: "Import a newer image. To keep this one, first run:\n\n  " + shell.Line("gcloud", "compute", "images", "remove-labels", name, "--project", project, "--labels", gcemodel.LabelState)}))
+		return
 	}
 	m.show(ctx, *is, &resp.Diagnostics)
 	for name, v := range map[string]types.String{"project": m.Project, "name": m.Name, "id": m.ID, "image_name": m.ImageName, "image": m.Image, "made_from": m.MadeFrom, "binary_sha256": m.Binary} {
 		resp.Diagnostics.Append(resp.State.SetAttribute(ctx, path.Root(name), v)...)
 	}
-	resp.Diagnostics.Append(resp.Private.SetKey(ctx, heldKey, encode(is.OwnerID))...)
+	resp.Diagnostics.Append(resp.Private.SetKey(ctx, heldKey, held{Hold: is.OwnerID}.encode())...)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework-timeouts/resource/timeouts"
 	"github.com/hashicorp/terraform-plugin-framework-validators/int64validator"
 	"github.com/hashicorp/terraform-plugin-framework-validators/listvalidator"
+	"github.com/hashicorp/terraform-plugin-framework-validators/setvalidator"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema/booldefault"
@@ -49,7 +50,7 @@ func (r *Resource) Schema(ctx context.Context, _ resource.SchemaRequest, resp *r
 		"project": schema.StringAttribute{Required: true, MarkdownDescription: "Project of the image. A change builds a new image.",
 			Validators: []validator.String{validate.Text(config.Project)}, PlanModifiers: []planmodifier.String{stringplanmodifier.RequiresReplace()}},
 		"name": schema.StringAttribute{Required: true, MarkdownDescription: "Prefix of the image's name, up to 52 characters; the suffix identifies the content. It must be unique among the " +
-			"`holdfast_image` resources of a project, because it identifies leftover build machines.",
+			"`holdfast_image` resources of a project, because it identifies leftover build machines and earlier builds.",
 			Validators: []validator.String{validate.Text(config.CloudName("name of an image"))}},
 		"source_image": withDefault(defaultSource, "Base image or image family, spelled as for `gce.image` of `holdfast_cluster`: Linux with systemd, Google's guest agent and UEFI boot. A change builds a new "+
 			"image. A newer image in the family does not: see `triggers`.", validate.Text(config.NotEmpty)),
@@ -64,6 +65,12 @@ func (r *Resource) Schema(ctx context.Context, _ resource.SchemaRequest, resp *r
 		"triggers": texts("Arbitrary strings that rebuild the image when they change. Use them for changes that Terraform cannot detect: a newer " +
 			"image in the source family, a changed secret, or a new `holdfast` binary."),
 
+		"storage_location": schema.StringAttribute{Optional: true, Computed: true, Validators: []validator.String{validate.Text(config.StorageLocation)},
+			MarkdownDescription: "Region or multi-region (`asia`, `eu`, `us`) that stores the image. Default: the multi-region nearest to `zone`. Another location builds a new image.",
+			PlanModifiers:       []planmodifier.String{stringplanmodifier.UseStateForUnknown(), stringplanmodifier.RequiresReplaceIfConfigured()}},
+		"used_in_projects": schema.SetAttribute{ElementType: types.StringType, Optional: true, Validators: []validator.Set{setvalidator.ValueStringsAre(validate.Text(config.Project))},
+			MarkdownDescription: "Other projects whose machines or instance templates use the image. They are searched before it is deleted, and one that cannot be read keeps it. " +
+				"A cluster or pool adds its project automatically if it has `compute.images.setLabels` on the image. An image keeps every project that it has had."},
 		"family": optional("Family of the image. It can be changed in place.", validate.Text(config.CloudName("family"))),
 		"labels": texts("Additional labels of the image. Its own labels start with `holdfast-`. They can be changed in place."),
 
@@ -79,9 +86,16 @@ func (r *Resource) Schema(ctx context.Context, _ resource.SchemaRequest, resp *r
 		"user":             withDefault(defaultUser, "User to log in to the build machine as, which the guest agent creates with the provider's key.", validate.Text(config.UserName)),
 		"kms_key":          optional("Cloud KMS key that encrypts the build machine's disk and the image, like `gce.kms_key` of `holdfast_cluster`. A change applies to the next build.", validate.Text(config.KMSKey)),
 		"os_login":         schema.BoolAttribute{Optional: true, MarkdownDescription: "Log in to the build machine by OS Login, as `gce.os_login` of `holdfast_cluster` does."},
+		"service_account":  optional("Email address of the build machine's service account, or `default`. Steps use it through the metadata server, for example to fetch private artifacts. Default: none.", validate.Text(config.ServiceAccount)),
+		"scopes": schema.ListAttribute{ElementType: types.StringType, Optional: true, Validators: []validator.List{listvalidator.ValueStringsAre(validate.Text(config.Scope))},
+			MarkdownDescription: "Scopes of the tokens of `service_account`, as URLs or gcloud's aliases. Default: `cloud-platform` only, which leaves permissions to IAM."},
+		"keep_failed_machine": schema.BoolAttribute{Optional: true, MarkdownDescription: "Keep the build machine running if a step fails or times out, and print how to log in. " +
+			"The resource is then tainted, so the next apply deletes the machine and builds again. A destroy also deletes it. Default `false`."},
+		"log_file": optional("File to which each build appends its progress and the output of its steps, without secrets. Default: `holdfast/PROJECT/NAME.log` in Terraform's "+
+			"data directory, `.terraform`. With `TF_LOG_PROVIDER=INFO`, Terraform's log has the same lines.", validate.Text(config.NotEmpty)),
 
 		"id":            computed("`PROJECT/IMAGE`."),
-		"image_name":    computed("Name of the image, derived from its content."),
+		"image_name":    computed("Name of the image, derived from its content. Further builds of the same content end with `-2`, `-3` and so on."),
 		"image":         computed("Path of the image, for `gce.image` of `holdfast_cluster`. Known once the image exists."),
 		"made_from":     computed("The source image; for a family, the newest image at build time."),
 		"binary_sha256": computed("SHA-256 of the `holdfast` binary in the image. If a cluster's provider has a different binary, it installs that one instead."),
@@ -90,9 +104,11 @@ func (r *Resource) Schema(ctx context.Context, _ resource.SchemaRequest, resp *r
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "A Compute Engine image for a cluster's machines, with the agent, the engine and their dependencies. It is built over SSH " +
 			"on a temporary machine, and its host keys and machine ID are removed. Machines that use it need no internet access and " +
-			"no package installation steps.\n\nThe image's name is derived from its content, so the plan shows when a new one will be " +
-			"built. The machines of a cluster that uses it are then replaced one at a time, and keep their disks. If an apply is " +
-			"killed, the next apply deletes the leftover build machine.",
+			"no package installation steps.\n\nA change of its content, or `terraform apply -replace`, builds a new image. " +
+			"The machines of a cluster that uses it are then replaced one at a time, and keep their disks. If an apply is " +
+			"killed, the next build deletes the leftover build machine.\n\nA replaced or destroyed image is not deleted while a machine, a disk or an " +
+			"instance template [may need it](https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/docs/reference/gce-resources.md#custom-images), " +
+			"whichever state manages them. It is deprecated, and deleted once nothing needs it.",
 		Attributes: attributes,
 	}
 }

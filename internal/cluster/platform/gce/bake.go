@@ -28,9 +28,8 @@ import (
 //
 //	source image ─▶ machine ─▶ binary, steps ─▶ seal ─▶ stop ─▶ image ─▶ machine deleted
 //
-// The next build with the same name finds the leftovers of a killed build by their label and deletes them. An existing
-// image with the same name and fingerprint is adopted instead of rebuilt. Builds with different names may run
-// concurrently.
+// The next build with the same name finds the leftovers of a killed build by their label and deletes them. Builds with
+// different names may run concurrently. retire.go removes images.
 type Builder struct {
 	client *compute.Client
 	place  model.Place
@@ -54,6 +53,9 @@ type BuildMachine struct {
 	User                string
 	OSLogin             bool   // see Machines.OSLogin
 	KMSKey              string // encrypts the boot disk and the image
+	ServiceAccount      string
+	Scopes              []string
+	KeepFailed          bool // the machine keeps running if it cannot be provisioned
 }
 
 // BuildInputs are the inputs of a build that do not affect the image's name: the machine, the binary and the secrets.
@@ -74,6 +76,7 @@ func (b *Builder) config(r model.ImageSpec, o BuildMachine) model.Config {
 	return model.Config{Place: b.place, Machines: model.Machines{
 		Nodes: map[string]machines.Node{r.Name: {Zone: o.Zone, Subnetwork: o.Subnetwork}}, Network: o.Network, MachineType: o.MachineType,
 		Image: r.Source, BootDisk: o.DiskType, BootSizeGB: r.SizeGB, Tags: o.Tags, External: o.External, SSHVia: o.SSHVia, User: o.User, OSLogin: o.OSLogin, KMSKey: o.KMSKey,
+		ServiceAccount: o.ServiceAccount, Scopes: o.Scopes,
 	}}.WithDefaults()
 }
 
@@ -128,6 +131,7 @@ func (b *Builder) Preflight(ctx context.Context, r model.ImageSpec, o BuildMachi
 		there, err = b.client.FindImage(ctx, r.Image())
 		return compute.WithAdvice("image "+r.Image(), err)
 	})
+	f.start(func() error { return b.checkLocation(ctx, r.Location) })
 	f.lookUpLocations()
 	f.wg.Wait()
 	if f.project != nil {
@@ -156,6 +160,15 @@ func (b *Builder) Preflight(ctx context.Context, r model.ImageSpec, o BuildMachi
 	return f.found.Join(cannotBake)
 }
 
+// checkLocation checks that a storage location exists, which Google would report only after all steps.
+func (b *Builder) checkLocation(ctx context.Context, location string) error {
+	if !strings.Contains(location, "-") {
+		return nil // a multi-region, or the default
+	}
+	_, err := b.client.GetRegion(ctx, location)
+	return compute.WithAdvice("storage location "+location, err)
+}
+
 // Skipped returns a warning that names what Preflight could not read, or none. Preflight must have passed.
 func (b *Builder) Skipped(ctx context.Context, r model.ImageSpec, o BuildMachine) []problem.Error {
 	cfg := b.config(r, o)
@@ -177,55 +190,67 @@ func (b *Builder) Find(ctx context.Context, name string) (*model.Image, error) {
 	return i, compute.WithAdvice("image "+name, err)
 }
 
-// Bake builds the image or adopts an existing one. In both cases the image gets a new random owner ID, which Delete
-// requires.
+// named returns the images that were built under a name, with any content.
+func (b *Builder) named(ctx context.Context, recipe string) ([]model.Image, error) {
+	all, err := b.client.ListImages(ctx, fmt.Sprintf("labels.%s=%q", model.LabelImage, recipe))
+	return slices.DeleteFunc(all, func(i model.Image) bool { return !i.BuiltAs(recipe) }), compute.WithAdvice("the images of "+recipe+" cannot be listed", err)
+}
+
+// Builds returns the existing images with the name and the content of r, including retired ones.
+func (b *Builder) Builds(ctx context.Context, r model.ImageSpec) ([]model.Image, error) {
+	all, err := b.named(ctx, r.Name)
+	return slices.DeleteFunc(all, func(i model.Image) bool { return !r.Describes(i.Name) }), err
+}
+
+// Bake builds a new image, even if one with the same content exists; see Supersede. The image gets a random owner ID, which Retire
+// requires. The error is a *KeptError if the build machine was kept.
 func (b *Builder) Bake(ctx context.Context, r model.ImageSpec, with BuildInputs, progress func(string)) (model.Image, error) {
 	cfg, err := b.check(r, with.Machine)
 	if err != nil {
 		return model.Image{}, err
 	}
-	there, err := b.awaitImage(ctx, r)
+	existing, err := b.awaitImages(ctx, r.Name)
 	if err != nil {
 		return model.Image{}, err
 	}
-	if err := b.sweep(ctx, r.Name, with.Machine.Zone, progress); err != nil {
+	if err := b.sweep(ctx, r.Name, with.Machine.Zone, model.BakePrefix, progress); err != nil {
 		return model.Image{}, err
 	}
-	ownerID := b.newID()
+	image := model.Image{Name: r.NextImage(existing), OwnerID: b.newID(), UsedIn: r.FamilyUsers(existing)}
+	there, err := b.Find(ctx, image.Name)
+	if err != nil {
+		return model.Image{}, err
+	}
 	if there != nil {
-		progress("image " + there.Name + " already exists")
-		err := b.retryConflicts(ctx, func() error {
-			is, err := b.mustFind(ctx, r)
-			if err != nil {
-				return err
-			}
-			return compute.WithAdvice("adopt image "+is.Name+"", b.client.LabelImage(ctx, is, r.LabelsFor(ownerID)))
-		})
-		if err != nil {
-			return model.Image{}, err
-		}
-		return b.mustFind(ctx, r)
+		return model.Image{}, notOurs(*there)
 	}
 	path, source, err := b.client.ResolveImage(ctx, r.Source)
 	if err != nil {
 		return model.Image{}, compute.WithAdvice("image "+r.Source, err)
 	}
+	image.Source = model.PathOf(source.GetSelfLink(), b.place.Project)
+	if cfg.ServiceAccount, err = b.platform(cfg).resolveAccount(ctx); err != nil {
+		return model.Image{}, err
+	}
 	machine := b.machine(cfg, r)
 	machine.Image = path
-	err = b.build(ctx, cfg, r, machine, with, model.PathOf(source.GetSelfLink(), b.place.Project), ownerID, progress)
+	err = b.build(ctx, cfg, r, image, machine, with, progress)
+	if _, kept := errors.AsType[*KeptError](err); kept {
+		return model.Image{}, err
+	}
 	if b.killed && ctx.Err() != nil {
 		return model.Image{}, errors.Join(err, context.Cause(ctx))
 	}
 	// Delete the machine even if the build failed or was canceled.
 	rest, cancel := context.WithTimeout(context.WithoutCancel(ctx), sweepBound)
 	defer cancel()
-	if sweepErr := b.sweep(rest, r.Name, with.Machine.Zone, progress); sweepErr != nil {
+	if sweepErr := b.sweep(rest, r.Name, with.Machine.Zone, model.BakePrefix, progress); sweepErr != nil {
 		return model.Image{}, errors.Join(err, sweepErr)
 	}
 	if err != nil {
-		return model.Image{}, cfg.WithSudoAdvice(model.WithOtherWays(err))
+		return model.Image{}, err
 	}
-	return b.mustFind(ctx, r)
+	return b.mustFind(rest, image.Name)
 }
 
 // sweepBound is the timeout for deleting the build machine.
@@ -244,6 +269,7 @@ const randomIDLength = 13
 func (b *Builder) machine(cfg model.Config, r model.ImageSpec) model.Instance {
 	n := cfg.Nodes[r.Name]
 	return model.Instance{
+		Account: cfg.ServiceAccount, Scopes: cfg.Scopes,
 		Name: model.FitName(model.BakePrefix+r.Name, model.MaxName-randomIDLength-1) + "-" + b.newID(), Zone: n.Zone, MachineType: n.MachineType, Image: n.Image,
 		Labels: model.With(r.Labels, model.LabelImage, r.Name), Tags: cfg.Tags, Subnetwork: cfg.SubnetworkPath(n), Public: cfg.External, BootGB: cfg.BootSizeGB, BootKey: cfg.DiskKey(),
 		Metadata: model.With(nil, model.MetaAttributes, "TRUE", model.MetaOSLogin, model.MetadataFlag(cfg.OSLogin), model.MetaBlockKeys, model.MetadataFlag(true),
@@ -252,11 +278,11 @@ func (b *Builder) machine(cfg model.Config, r model.ImageSpec) model.Instance {
 }
 
 // build creates and provisions the build machine, and creates the image from its boot disk.
-func (b *Builder) build(ctx context.Context, cfg model.Config, r model.ImageSpec, m model.Instance, in BuildInputs, source, ownerID string, progress func(string)) error {
+func (b *Builder) build(ctx context.Context, cfg model.Config, r model.ImageSpec, image model.Image, m model.Instance, in BuildInputs, progress func(string)) error {
 	if project, err := b.client.GetProject(ctx); err == nil && cfg.OverridesOSLogin(compute.EnablesOSLogin(project)) {
 		progress("machine " + m.Name + " disables the project's OS Login; set os_login to use it")
 	}
-	progress("creating machine " + m.Name + " in " + m.Zone + " from " + model.LastSegment(source))
+	progress("creating machine " + m.Name + " in " + m.Zone + " from " + model.LastSegment(image.Source))
 	if err := b.client.InsertInstance(ctx, cfg, m); err != nil {
 		return compute.WithAdvice("create machine "+m.Name, err)
 	}
@@ -264,59 +290,78 @@ func (b *Builder) build(ctx context.Context, cfg model.Config, r model.ImageSpec
 	if err != nil {
 		return compute.WithAdvice("machine "+m.Name, err)
 	}
-	at := b.platform(cfg).sshNode(is)
-	login, published := at, hostkeys.NewReader(b.client)
-	machine := hostkeys.Machine{Instance: is, Announce: func(ctx context.Context, marker string) error {
-		return cfg.Announce(ctx, login, b.place.Access, marker)
-	}}
-	progress("waiting for machine " + m.Name + " to publish its host keys")
-	if at.HostKeys, err = published.Await(ctx, machine, cfg.BootTimeout); err != nil {
-		return err
-	}
-	at.MoreHostKeys = func(ctx context.Context) ([]string, error) { return published.Refresh(ctx, machine) }
-	binary, err := b.bake(ctx, at, b.place.Access, ssh.BakeInputs{Binary: in.Binary, Steps: r.Steps, Secrets: in.Secrets}, progress)
-	if err != nil {
+	if image.Binary, err = b.provision(ctx, cfg, r, is, in, progress); err != nil {
+		err = cfg.WithSudoAdvice(model.WithOtherWays(err))
+		if in.Machine.KeepFailed && !errors.Is(ctx.Err(), context.Canceled) {
+			return &KeptError{Err: err, Machine: is.Name, Login: b.place.LoginCommand(is)}
+		}
 		return err
 	}
 	progress("stopping machine " + m.Name)
 	if err := b.client.ChangeInstance(ctx, model.Action{Do: model.StopInstance, Name: m.Name, Instance: m}); err != nil {
 		return compute.WithAdvice("stop machine "+m.Name, err)
 	}
-	progress("creating image " + r.Image())
-	if err := b.client.InsertImage(ctx, r, m, ownerID, compute.ImageDescription(source, binary)); err != nil {
-		return compute.WithAdvice("create image "+r.Image(), err)
-	}
-	return nil
+	progress("creating image " + image.Name)
+	return compute.WithAdvice("create image "+image.Name, b.client.InsertImage(ctx, r, image, m))
 }
 
-// mustFind returns the image of r, or an error if it does not exist.
-func (b *Builder) mustFind(ctx context.Context, r model.ImageSpec) (model.Image, error) {
-	i, err := b.client.FindImage(ctx, r.Image())
+// provision logs in to the running build machine, runs the steps and seals it. It returns the SHA-256 of the binary.
+func (b *Builder) provision(ctx context.Context, cfg model.Config, r model.ImageSpec, is model.Instance, in BuildInputs, progress func(string)) (string, error) {
+	at := b.platform(cfg).sshNode(is)
+	login, published := at, hostkeys.NewReader(b.client)
+	machine := hostkeys.Machine{Instance: is, Announce: func(ctx context.Context, marker string) error {
+		return cfg.Announce(ctx, login, b.place.Access, marker)
+	}}
+	progress("waiting for machine " + is.Name + " to publish its host keys")
+	keys, err := published.Await(ctx, machine, cfg.BootTimeout)
+	if err != nil {
+		return "", err
+	}
+	at.HostKeys = keys
+	at.MoreHostKeys = func(ctx context.Context) ([]string, error) { return published.Refresh(ctx, machine) }
+	return b.bake(ctx, at, b.place.Access, ssh.BakeInputs{Binary: in.Binary, Steps: r.Steps, Secrets: in.Secrets}, progress)
+}
+
+// KeptError is the failure of a build whose machine still runs. Discard or the next build deletes the machine.
+type KeptError struct {
+	Err     error
+	Machine string
+	Login   string // a command that opens a shell on it
+}
+
+func (e *KeptError) Error() string { return e.Err.Error() }
+
+func (e *KeptError) Unwrap() error { return e.Err }
+
+// Discard deletes the machine that a failed build has kept in a zone. It does not disturb a later build with the same name.
+func (b *Builder) Discard(ctx context.Context, recipe, zone, machine string, progress func(string)) error {
+	return b.sweep(ctx, recipe, zone, machine, progress)
+}
+
+// mustFind returns the named image, or an error if it does not exist.
+func (b *Builder) mustFind(ctx context.Context, name string) (model.Image, error) {
+	i, err := b.Find(ctx, name)
 	switch {
 	case err != nil:
-		return model.Image{}, compute.WithAdvice("image "+r.Image(), err)
+		return model.Image{}, err
 	case i == nil:
-		return model.Image{}, &problem.Cause{What: "image " + r.Image(), Err: fmt.Errorf("%w: it was deleted immediately after its creation", model.ErrNotFound), Next: "Apply again."}
+		return model.Image{}, &problem.Cause{What: "image " + name, Err: fmt.Errorf("%w: it was deleted during the apply", model.ErrNotFound), Next: "Apply again."}
 	}
 	return *i, nil
 }
 
-// awaitImage returns the image of r if it is ready, or nil if it does not exist. It deletes a failed image, and waits for
-// one that is being created or deleted.
-func (b *Builder) awaitImage(ctx context.Context, r model.ImageSpec) (*model.Image, error) {
+// awaitImages returns the images that were built under a name, once all are ready. It deletes failed images, and waits for those
+// that an interrupted run is creating or deleting.
+func (b *Builder) awaitImages(ctx context.Context, recipe string) ([]model.Image, error) {
 	const patience = 15 * time.Minute
 	give := time.Now().Add(patience)
 	for pause := b.client.InitialBackoff; ; pause = min(pause*2, 5*time.Second) {
-		i, err := b.client.FindImage(ctx, r.Image())
-		switch {
-		case err != nil:
-			return nil, compute.WithAdvice("image "+r.Image(), err)
-		case i == nil:
-			return nil, nil // the image does not exist
-		case !i.BuiltAs(r.Name):
-			return nil, notOurs(*i)
-		case i.Status == "READY":
-			return i, nil
+		all, err := b.named(ctx, recipe)
+		k := slices.IndexFunc(all, func(i model.Image) bool { return i.Status != "READY" })
+		if err != nil || k < 0 {
+			return all, err
+		}
+		switch i := all[k]; {
 		case i.Status == "FAILED":
 			if err := b.client.DeleteImage(ctx, i.Name); err != nil {
 				return nil, compute.WithAdvice("delete image "+i.Name+", which failed", err)
@@ -330,9 +375,9 @@ func (b *Builder) awaitImage(ctx context.Context, r model.ImageSpec) (*model.Ima
 	}
 }
 
-// sweep deletes the temporary machines and disks of the named build. It fails if the given zone does not respond.
-// Leftovers in other unresponsive zones remain for a later run.
-func (b *Builder) sweep(ctx context.Context, recipe, zone string, progress func(string)) error {
+// sweep deletes the temporary machines and disks of the named build whose names start with prefix. It fails if the given zone does
+// not respond. Leftovers in other unresponsive zones remain for a later run.
+func (b *Builder) sweep(ctx context.Context, recipe, zone, prefix string, progress func(string)) error {
 	filter := fmt.Sprintf("labels.%s=%q", model.LabelImage, recipe)
 	for range rounds {
 		found, err := b.client.List(ctx, filter)
@@ -342,8 +387,8 @@ func (b *Builder) sweep(ctx context.Context, recipe, zone string, progress func(
 		if slices.Contains(found.Unresponsive, zone) {
 			return &problem.Cause{What: "the resources of image " + recipe + " cannot be inspected", Err: fmt.Errorf("%w: %s", model.ErrZoneUnresponsive, zone), Next: "Use another zone, or try again later."}
 		}
-		machines := slices.DeleteFunc(found.Instances, func(i model.Instance) bool { return !strings.HasPrefix(i.Name, model.BakePrefix) })
-		disks := slices.DeleteFunc(found.Disks, func(d model.Disk) bool { return !strings.HasPrefix(d.Name, model.BakePrefix) })
+		machines := slices.DeleteFunc(found.Instances, func(i model.Instance) bool { return !strings.HasPrefix(i.Name, prefix) })
+		disks := slices.DeleteFunc(found.Disks, func(d model.Disk) bool { return !strings.HasPrefix(d.Name, prefix) })
 		todo := model.Removal(model.Observed{Instances: machines, Disks: unused(machines, disks)}, model.Temporary)
 		if todo.Empty() {
 			return nil
@@ -394,25 +439,25 @@ func (b *Builder) retryConflicts(ctx context.Context, try func() error) error {
 	}
 }
 
-// Change sets the image's family and labels to those of r.
-func (b *Builder) Change(ctx context.Context, r model.ImageSpec, progress func(string)) (model.Image, error) {
+// Change sets the named image's family and labels to those of r.
+func (b *Builder) Change(ctx context.Context, r model.ImageSpec, name string, progress func(string)) (model.Image, error) {
 	var i model.Image
 	err := b.retryConflicts(ctx, func() (err error) {
-		i, err = b.change(ctx, r, progress)
+		i, err = b.change(ctx, r, name, progress)
 		return err
 	})
 	return i, err
 }
 
-func (b *Builder) change(ctx context.Context, r model.ImageSpec, progress func(string)) (model.Image, error) {
-	i, err := b.mustFind(ctx, r)
+func (b *Builder) change(ctx context.Context, r model.ImageSpec, name string, progress func(string)) (model.Image, error) {
+	i, err := b.mustFind(ctx, name)
 	if err != nil {
 		return i, err
 	}
 	if !i.BuiltAs(r.Name) {
 		return i, notOurs(i)
 	}
-	if want := r.LabelsFor(i.OwnerID); !model.SameLabels(want, i.AllLabels) {
+	if want := r.LabelsFor(i); !model.SameLabels(want, i.AllLabels) {
 		progress("labelling image " + i.Name)
 		if err := b.client.LabelImage(ctx, i, want); err != nil {
 			return i, compute.WithAdvice("label image "+i.Name, err)
@@ -424,23 +469,5 @@ func (b *Builder) change(ctx context.Context, r model.ImageSpec, progress func(s
 			return i, compute.WithAdvice("set the family of image "+i.Name, err)
 		}
 	}
-	return b.mustFind(ctx, r)
-}
-
-// Delete deletes an image if it still has the given build name and owner ID. It does nothing if the image does not
-// exist or another resource has adopted it. Disks that were created from the image are not affected.
-func (b *Builder) Delete(ctx context.Context, recipe, image, ownerID string, progress func(string)) error {
-	i, err := b.client.FindImage(ctx, image)
-	if err != nil {
-		return compute.WithAdvice("image "+image, err)
-	}
-	if i == nil {
-		return nil
-	}
-	if i.SpecName != recipe || i.OwnerID != ownerID {
-		progress("image " + image + " is kept: another resource has adopted it")
-		return nil
-	}
-	progress("deleting image " + image)
-	return b.retryConflicts(ctx, func() error { return compute.WithAdvice("delete image "+image, b.client.DeleteImage(ctx, image)) })
+	return b.mustFind(ctx, name)
 }

@@ -76,7 +76,7 @@ func (c *cloud) images() (lines []string) {
 }
 
 // TestBake checks that the image is created from a provisioned machine's disk, and that no temporary resource remains.
-// A second build adopts the image, after which the previous owner cannot delete it.
+// A second build creates another image, which only its owner can delete.
 func TestBake(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	var said []string
@@ -114,20 +114,75 @@ func TestBake(t *testing.T) {
 	}
 
 	b.bake = func(context.Context, ssh.Node, ssh.Access, ssh.BakeInputs, func(string)) (string, error) {
-		t.Error("the image was rebuilt")
-		return "", nil
+		return "c3d4", nil
 	}
-	second, err := b.Bake(t.Context(), testImageSpec, with, func(string) {})
-	if err != nil || second.OwnerID == first.OwnerID {
-		t.Fatalf("adoption: got %+v, %v, want a new owner ID", second, err)
+	second, err := b.Bake(t.Context(), testImageSpec, with, silently)
+	if err != nil || second.Name != first.Name+"-2" || second.Binary != "c3d4" {
+		t.Fatalf("got %+v, %v, want a new image", second, err)
 	}
+	if _, err := b.Supersede(t.Context(), testImageSpec, second, silently); err != nil {
+		t.Fatal(err)
+	}
+	c.requireImages(second.Name)
 	for _, tc := range []struct {
 		ownerID string
 		want    int
 	}{{first.OwnerID, 1}, {second.OwnerID, 0}, {second.OwnerID, 0}} {
-		if err := b.Delete(t.Context(), "base", first.Name, tc.ownerID, func(string) {}); err != nil || len(c.images()) != tc.want {
+		if _, err := b.Retire(t.Context(), "base", second.Name, tc.ownerID, silently); err != nil || len(c.images()) != tc.want {
 			t.Errorf("deleted with %s: %v, %v", tc.ownerID, err, c.images())
 		}
+	}
+}
+
+// The build machine gets its service account, and the image its storage location and the projects that use it.
+func TestBakeOptions(t *testing.T) {
+	c := newCloud(t, emulator.Config{})
+	r, with := testImageSpec, BuildInputs{Machine: testBuildMachine}
+	r.Location, r.UsedIn, with.Machine.ServiceAccount = "us-west2", []string{"example.com:acme"}, "default"
+	var running model.Instance
+	b := c.builder(func(context.Context, ssh.Node, ssh.Access, ssh.BakeInputs, func(string)) (string, error) {
+		running = c.project().Instances[0]
+		return "b1a2", nil
+	})
+	i, err := b.Bake(t.Context(), r, with, silently)
+	if err != nil || i.Location != "us-west2" || !slices.Equal(i.UsedIn, r.UsedIn) || len(i.Labels) > 0 {
+		t.Errorf("got %+v, %v", i, err)
+	}
+	if !strings.HasSuffix(running.Account, "-compute@developer.gserviceaccount.com") || !slices.Equal(running.Scopes, []string{model.DefaultScope}) {
+		t.Errorf("the machine had the account %q with %v", running.Account, running.Scopes)
+	}
+}
+
+// A failed build keeps its machine on request, unless it was interrupted. The next build deletes that machine, and so does Discard.
+func TestBakeKeepsMachine(t *testing.T) {
+	c := newCloud(t, emulator.Config{})
+	with := BuildInputs{Machine: testBuildMachine}
+	with.Machine.KeepFailed = true
+	failure := errors.New("exit 3")
+	b := c.builder(baked(failure))
+	var names []string
+	for range 2 {
+		_, err := b.Bake(t.Context(), testImageSpec, with, silently)
+		kept, ok := errors.AsType[*KeptError](err)
+		if left := c.project().Instances; !ok || !errors.Is(err, failure) || len(left) != 1 || left[0].Name != kept.Machine || left[0].Status != "RUNNING" {
+			t.Fatalf("got %v with %v", err, left)
+		}
+		names = append(names, kept.Machine)
+	}
+	for k, want := range []int{1, 0} {
+		if err := b.Discard(t.Context(), "base", with.Machine.Zone, names[k], silently); err != nil || len(c.project().Disks) != want {
+			t.Errorf("after machine %d was discarded: %v, %v", k+1, err, summary(c.project()))
+		}
+	}
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	b.bake = func(context.Context, ssh.Node, ssh.Access, ssh.BakeInputs, func(string)) (string, error) {
+		cancel()
+		return "", ctx.Err()
+	}
+	if _, err := b.Bake(ctx, testImageSpec, with, silently); !errors.Is(err, context.Canceled) || len(summary(c.project())) > 0 {
+		t.Errorf("got %v with %v", err, summary(c.project()))
 	}
 }
 
@@ -152,7 +207,7 @@ func TestBakeFails(t *testing.T) {
 	}
 }
 
-// An image with the same name that Holdfast did not build is neither adopted nor deleted.
+// An image with the same name that Holdfast did not build is neither replaced nor deleted.
 func TestNotOurs(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	c.outOfBand("disks.insert", func(g *google, ctx context.Context, id *string) (*computeapi.Operation, error) {
@@ -170,7 +225,7 @@ func TestNotOurs(t *testing.T) {
 	if _, err := b.Bake(t.Context(), testImageSpec, BuildInputs{Machine: testBuildMachine}, func(string) {}); !errors.Is(err, model.ErrTaken) {
 		t.Error(err)
 	}
-	if err := b.Delete(t.Context(), "base", testImageSpec.Image(), "", func(string) {}); err != nil {
+	if _, err := b.Retire(t.Context(), "base", testImageSpec.Image(), "", silently); err != nil {
 		t.Error(err)
 	}
 	if diff := cmp.Diff(before, c.images()); diff != "" {
@@ -202,6 +257,7 @@ func TestBakePreflight(t *testing.T) {
 		"network":      {func(_ *model.ImageSpec, o *BuildMachine) { o.Network = "none" }, []string{"network none"}},
 		"subnetwork":   {func(_ *model.ImageSpec, o *BuildMachine) { o.Network, o.Subnetwork = "", "none" }, []string{"subnetwork none: "}},
 		"type of disk": {func(_ *model.ImageSpec, o *BuildMachine) { o.DiskType = "floppy" }, []string{"floppy"}},
+		"location":     {func(r *model.ImageSpec, _ *BuildMachine) { r.Location = "us-east9" }, []string{"storage location us-east9"}},
 		"no network":   {func(_ *model.ImageSpec, o *BuildMachine) { o.Network = "" }, []string{"network"}},
 	} {
 		t.Run(name, func(t *testing.T) {

@@ -74,6 +74,9 @@ func (p *Platform) plan(ctx context.Context, c platform.Cluster, choose func(mod
 			if err := p.mayBegin(ctx, c, have.Of(c.ID), all.Actions()); err != nil {
 				return model.Plan{}, err
 			}
+			if err := p.claimImages(ctx); err != nil {
+				return model.Plan{}, err
+			}
 			before = new(have.Of(c.ID))
 		}
 		if err == nil && slices.ContainsFunc(todo.Actions(), model.Action.NeedsSuccessor) {
@@ -253,6 +256,7 @@ func (p *Platform) act(ctx context.Context, a model.Action) error {
 	case model.RebootInstance:
 		return p.reboot(ctx, a)
 	}
+	p.noteImageUse(a)
 	return p.client.Act(ctx, p.cfg, a)
 }
 

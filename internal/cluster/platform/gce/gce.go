@@ -40,6 +40,8 @@ type site struct {
 	tunnels   *sshhost.Tunnels
 	wide      atomic.Bool // an observation has shown work for Narrow
 	started   sync.Map    // the nodes whose machines were started or resumed
+	// usesChanged is set once a retired image may have lost its last use, until collectImages has checked.
+	usesChanged atomic.Bool
 
 	lookupMu   sync.Mutex // held during a machine lookup, so that concurrent callers share its result
 	lastLookup time.Time  // time of the last lookup; guarded by lookupMu
@@ -274,12 +276,13 @@ func (p *Platform) Clean(ctx context.Context, c platform.Cluster, progress func(
 	}, new(model.Observed))
 }
 
-// Narrow implements platform.Narrower.
+// Narrow implements platform.Narrower. Retired images are among the shared resources.
 func (p *Platform) Narrow(ctx context.Context, c platform.Cluster, progress func(string)) error {
+	defer p.progress.To(progress)()
+	p.collectImages(ctx)
 	if !p.wide.Load() {
 		return nil
 	}
-	defer p.progress.To(progress)()
 	p, err := p.located(ctx, c)
 	if err != nil {
 		return err
@@ -300,6 +303,7 @@ func (p *Platform) Narrow(ctx context.Context, c platform.Cluster, progress func
 // NarrowAfterPool implements platform.Narrower.
 func (p *Platform) NarrowAfterPool(ctx context.Context, id string, progress func(string)) error {
 	defer p.progress.To(progress)()
+	p.collectImages(ctx)
 	_, err := p.converge(ctx, id, func(have model.Observed) (model.Plan, error) {
 		return model.NarrowingAfterPool(have.Of(id))
 	})
@@ -487,7 +491,11 @@ func sameSSHNode(a, b ssh.Node) bool {
 // Destroy implements platform.Platform. Deleting the machines also stops their engines and agents.
 func (p *Platform) Destroy(ctx context.Context, id string, progress func(string)) error {
 	defer p.progress.To(progress)()
-	return p.destroy(ctx, id)
+	if err := p.destroy(ctx, id); err != nil {
+		return err
+	}
+	p.collectImages(ctx)
+	return nil
 }
 
 // Remove implements platform.Platform.

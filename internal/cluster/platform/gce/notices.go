@@ -55,6 +55,7 @@ func (p *Platform) Notices(ctx context.Context, c platform.Cluster, buckets []Bu
 	all = slices.Concat(all, p.loginNotices(ctx, have.Of(c.ID), &skips), p.firewallNotices(ctx, c, network, want.Nodes, have.Of(c.ID), &skips))
 	todo, _ := model.PlanFor(want, have)
 	all = slices.Concat(all, want.LagNotices(have), want.TypeNotices(have.Of(c.ID)), p.cfg.KeyNotices(have.Of(c.ID)), p.permissionNotices(ctx, todo.Actions(), &skips))
+	all = append(all, p.imageNotices(ctx, len(todo.Actions()) > 0)...)
 	p.noteUnreadPolicies(ctx, todo.Actions(), &skips)
 	p.noteUnreadQuotas(ctx, todo.Actions(), &skips)
 	if err := p.jumpWorks(ctx, todo.Actions(), false); err != nil {
@@ -188,7 +189,7 @@ func (p *Platform) StandingNotices(ctx context.Context, c platform.Cluster) []pr
 	want := p.cfg.Want(c, "")
 	own := have.Of(c.ID)
 	var skips skipped
-	all := slices.Concat(p.loginNotices(ctx, own, &skips), want.LagNotices(have), want.TypeNotices(own))
+	all := slices.Concat(p.loginNotices(ctx, own, &skips), want.LagNotices(have), want.TypeNotices(own), p.imageNotices(ctx, false))
 	if len(own.Instances) > 0 {
 		all = append(all, p.firewallNotices(ctx, c, own.Instances[0].Network, nil, own, &skips)...)
 	}

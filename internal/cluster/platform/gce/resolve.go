@@ -26,15 +26,11 @@ var errNoDefaultAccount = errors.New("the project has no default service account
 // shorthands of images. Instances report the resolved values, so the others would always differ.
 func (p *Platform) resolved(ctx context.Context) (*Platform, error) {
 	at := *p
-	if p.cfg.ServiceAccount == machines.DefaultAccount {
-		project, err := p.client.GetProject(ctx)
-		if err != nil {
-			return nil, compute.WithAdvice("the project's default service account is not known", err)
-		}
-		if at.cfg.ServiceAccount = project.GetDefaultServiceAccount(); at.cfg.ServiceAccount == "" {
-			return nil, &problem.Cause{What: `service account "default" cannot be used`, Err: errNoDefaultAccount, Next: "Specify the email address of a service account."}
-		}
+	account, err := p.resolveAccount(ctx)
+	if err != nil {
+		return nil, err
 	}
+	at.cfg.ServiceAccount = account
 	at.cfg.Nodes = maps.Clone(p.cfg.Nodes)
 	paths := map[string]string{} // by configured image
 	for name, n := range p.cfg.Nodes {
@@ -49,6 +45,21 @@ func (p *Platform) resolved(ctx context.Context) (*Platform, error) {
 		at.cfg.Nodes[name] = n
 	}
 	return &at, nil
+}
+
+// resolveAccount returns the email address of the machines' service account, or the empty string if they have none.
+func (p *Platform) resolveAccount(ctx context.Context) (string, error) {
+	if p.cfg.ServiceAccount != machines.DefaultAccount {
+		return p.cfg.ServiceAccount, nil
+	}
+	project, err := p.client.GetProject(ctx)
+	if err != nil {
+		return "", compute.WithAdvice("the project's default service account is not known", err)
+	}
+	if project.GetDefaultServiceAccount() == "" {
+		return "", &problem.Cause{What: `service account "default" cannot be used`, Err: errNoDefaultAccount, Next: "Specify the email address of a service account."}
+	}
+	return project.GetDefaultServiceAccount(), nil
 }
 
 // resolveImage returns the path of an image or family. A shorthand keeps the meaning that it has for the existing machines, so

@@ -134,7 +134,11 @@ var scenarios = []scenario{
 		run: func(ctx context.Context, p *Platform) error {
 			b := p.Builder()
 			b.bake, b.killed, b.newID = baked(nil), true, func() string { return "h0123" }
-			_, err := b.Bake(ctx, testImageSpec, BuildInputs{Machine: testBuildMachine}, func(string) {})
+			made, err := b.Bake(ctx, testImageSpec, BuildInputs{Machine: testBuildMachine}, silently)
+			if err != nil {
+				return err
+			}
+			_, err = b.Supersede(ctx, testImageSpec, made, silently)
 			return err
 		},
 		want: []string{"image " + testImageSpec.Image() + ": READY, base, held"}},
@@ -142,7 +146,7 @@ var scenarios = []scenario{
 		run: func(ctx context.Context, p *Platform) error {
 			r := testImageSpec
 			r.Family, r.Labels = "other", map[string]string{"team": "search"}
-			_, err := p.Builder().Change(ctx, r, func(string) {})
+			_, err := p.Builder().Change(ctx, r, r.Image(), silently)
 			return err
 		},
 		want: []string{"image " + testImageSpec.Image() + ": READY, other, held, team=search"}},
@@ -152,7 +156,8 @@ var scenarios = []scenario{
 			if err != nil || i == nil {
 				return err
 			}
-			return p.Builder().Delete(ctx, testImageSpec.Name, i.Name, i.OwnerID, func(string) {})
+			_, err = p.Builder().Retire(ctx, testImageSpec.Name, i.Name, i.OwnerID, silently)
+			return err
 		}},
 	{name: "destroy", prepare: func(c *cloud) { c.ensure(c.open(), modeltest.Cluster("a")) },
 		run: func(ctx context.Context, p *Platform) error { return p.Destroy(ctx, modeltest.ClusterID, nil) }},
@@ -279,7 +284,11 @@ func (s scenario) fault(t *testing.T, place emulator.Fault, f fault) {
 // check compares the project with the expected state. ids are the disks that must not have been replaced.
 func (s scenario) check(c *cloud, ids map[string]uint64, what string) {
 	c.t.Helper()
-	if diff := cmp.Diff(s.want, append(summary(c.project()), c.images()...)); diff != "" {
+	got := summary(c.project())
+	for _, line := range c.images() { // a second run builds a second image, which must have replaced the first
+		got = append(got, strings.Replace(line, testImageSpec.Image()+"-2:", testImageSpec.Image()+":", 1))
+	}
+	if diff := cmp.Diff(s.want, got); diff != "" {
 		c.t.Errorf("%s: %s", what, diff)
 	}
 	if len(ids) > 0 && s.name != "destroy" {

@@ -75,6 +75,8 @@ type apis struct {
 	manager      *cloudresourcemanager.Service
 	tags         *tags.Service
 	accounts     *accounts.Service
+
+	instanceTemplates *computeapi.InstanceTemplatesClient
 }
 
 const (
@@ -88,6 +90,13 @@ const (
 // New returns a client for the project of c. It connects on first use.
 func New(c model.Config) *Client {
 	return &Client{project: c.Project, api: c.API, InitialBackoff: 500 * time.Millisecond, inFlight: make(chan struct{}, maxInFlight)}
+}
+
+// In returns a client for another project, with the same credentials. The caller closes it.
+func (c *Client) In(project string) *Client {
+	other := New(model.Config{Place: model.Place{Project: project, API: c.api}})
+	other.InitialBackoff = c.InitialBackoff
+	return other
 }
 
 // open creates Google's clients on first use.
@@ -116,6 +125,7 @@ func (c *Client) open(ctx context.Context) error {
 			opened(ctx, &c.routers, computeapi.NewRoutersRESTClient, options), opened(ctx, &c.tags, tags.NewService, options),
 			opened(ctx, &c.manager, cloudresourcemanager.NewService, options), opened(ctx, &c.accounts, accounts.NewService, options),
 			opened(ctx, &c.addresses, computeapi.NewAddressesRESTClient, options), opened(ctx, &c.regionOps, computeapi.NewRegionOperationsRESTClient, options),
+			opened(ctx, &c.instanceTemplates, computeapi.NewInstanceTemplatesRESTClient, options),
 		)
 	})
 	return c.failed

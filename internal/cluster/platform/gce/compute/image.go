@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"slices"
 	"strings"
 
 	computeapi "cloud.google.com/go/compute/apiv1"
@@ -21,14 +22,14 @@ const (
 	lineBinary = "holdfast binary: sha256:"
 )
 
-// ImageDescription returns the description of an image, which records its source and the hash of its binary.
-func ImageDescription(source, binary string) string {
-	return "Baked by holdfast_image, with agent and engine.\n" + lineSource + source + "\n" + lineBinary + binary
+// imageDescription returns the description of an image, which records its source and the hash of its binary.
+func imageDescription(i model.Image) string {
+	return "Baked by holdfast_image, with agent and engine.\n" + lineSource + i.Source + "\n" + lineBinary + i.Binary
 }
 
 // ImageOf converts the API's form of an image.
 func ImageOf(row *computepb.Image) model.Image {
-	i := model.Image{Name: row.GetName(), Family: row.GetFamily(), Labels: map[string]string{}, SizeGB: row.GetDiskSizeGb(),
+	i := model.Image{Project: model.ProjectOf(row.GetSelfLink()), Name: row.GetName(), Family: row.GetFamily(), Labels: map[string]string{}, SizeGB: row.GetDiskSizeGb(),
 		Status: row.GetStatus(), LabelFingerprint: row.GetLabelFingerprint(), AllLabels: row.GetLabels()}
 	for k, v := range row.GetLabels() {
 		switch {
@@ -36,9 +37,19 @@ func ImageOf(row *computepb.Image) model.Image {
 			i.SpecName = v
 		case k == model.LabelBake:
 			i.OwnerID = v
+		case k == model.LabelState: // see below
+		case strings.HasPrefix(k, model.LabelUsedIn):
+			i.UsedIn = append(i.UsedIn, model.FromLabel.Replace(v))
 		case !model.IsGoogleLabel(k):
 			i.Labels[k] = v
 		}
+	}
+	slices.Sort(i.UsedIn)
+	i.Retired = i.SpecName != "" && i.OwnerID != "" && i.AllLabels[model.LabelState] == model.Retired
+	state := row.GetDeprecated().GetState()
+	i.Deprecated = state != "" && state != "ACTIVE"
+	if locations := row.GetStorageLocations(); len(locations) > 0 {
+		i.Location = locations[0]
 	}
 	for line := range strings.Lines(row.GetDescription()) {
 		line = strings.TrimSpace(line)
@@ -64,15 +75,28 @@ func (c *Client) FindImage(ctx context.Context, name string) (*model.Image, erro
 	return new(ImageOf(row)), nil
 }
 
-// InsertImage creates the image of r from a machine's boot disk, which has the machine's name. The image has the disk's
-// key, and is labeled with ownerID.
-func (c *Client) InsertImage(ctx context.Context, r model.ImageSpec, from model.Instance, ownerID, description string) error {
-	row := &computepb.Image{Name: new(r.Image()), SourceDisk: new(c.zonal(from.Zone, "disks", from.Name)), Labels: r.LabelsFor(ownerID), Description: &description,
+// ListImages returns the project's images that match a filter.
+func (c *Client) ListImages(ctx context.Context, filter string) (images []model.Image, err error) {
+	rows, err := all(ctx, c, "images.list", c.project, func(ctx context.Context) func() (*computepb.Image, error) {
+		return c.images.List(ctx, &computepb.ListImagesRequest{Project: c.project, Filter: &filter}, noRetry).Next
+	})
+	for _, row := range rows {
+		images = append(images, ImageOf(row))
+	}
+	return images, err
+}
+
+// InsertImage creates the image i of r from a machine's boot disk, which has the machine's name. The image has the disk's key.
+func (c *Client) InsertImage(ctx context.Context, r model.ImageSpec, i model.Image, from model.Instance) error {
+	row := &computepb.Image{Name: &i.Name, SourceDisk: new(c.zonal(from.Zone, "disks", from.Name)), Labels: r.LabelsFor(i), Description: new(imageDescription(i)),
 		ImageEncryptionKey: keyRow(from.BootKey)}
 	if r.Family != "" {
 		row.Family = &r.Family
 	}
-	return c.Mutate(ctx, "images.insert", r.Image(), func(ctx context.Context, id *string) (*computeapi.Operation, error) {
+	if r.Location != "" {
+		row.StorageLocations = []string{r.Location}
+	}
+	return c.Mutate(ctx, "images.insert", i.Name, func(ctx context.Context, id *string) (*computeapi.Operation, error) {
 		return c.images.Insert(ctx, &computepb.InsertImageRequest{Project: c.project, RequestId: id, ImageResource: row})
 	})
 }
@@ -98,6 +122,15 @@ func (c *Client) SetImageFamily(ctx context.Context, image, family string) error
 	return c.Mutate(ctx, "images.patch", image, func(ctx context.Context, id *string) (*computeapi.Operation, error) {
 		return c.images.Patch(ctx, &computepb.PatchImageRequest{Project: c.project, Image: image, RequestId: id, ImageResource: &computepb.Image{Family: &family}})
 	})
+}
+
+// DeprecateImage removes an image from the resolution of its family. Machines can still be created from it by name. An image that
+// no longer exists is not an error.
+func (c *Client) DeprecateImage(ctx context.Context, name string) error {
+	return ignoreNotFound(c.Mutate(ctx, "images.deprecate", name, func(ctx context.Context, id *string) (*computeapi.Operation, error) {
+		return c.images.Deprecate(ctx, &computepb.DeprecateImageRequest{Project: c.project, Image: name, RequestId: id,
+			DeprecationStatusResource: &computepb.DeprecationStatus{State: new("DEPRECATED")}})
+	}))
 }
 
 // DeleteImage deletes an image. An image that no longer exists is not an error.

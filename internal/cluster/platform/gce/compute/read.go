@@ -198,6 +198,9 @@ func diskOf(d *computepb.Disk) model.Disk {
 		ID:   d.GetId(), Origin: model.OriginOf(d.GetDescription()), Key: machines.ParseKey(d.GetDiskEncryptionKey().GetKmsKeyName()),
 	}
 	out.Created, _ = time.Parse(time.RFC3339, d.GetCreationTimestamp()) // without one, the disk counts as the oldest
+	if d.GetSourceImage() != "" {
+		out.SourceImage = model.PathOf(d.GetSourceImage(), model.ProjectOf(d.GetSelfLink()))
+	}
 	if users := d.GetUsers(); len(users) > 0 {
 		out.User = model.LastSegment(users[0])
 	}

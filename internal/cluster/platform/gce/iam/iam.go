@@ -34,17 +34,21 @@ var methods = map[string][]string{
 	"firewalls.update": {"firewalls.update", "networks.updatePolicy"},
 
 	"images.delete":        {"images.delete"},
+	"images.deprecate":     {"images.deprecate"},
 	"images.get":           {"images.get"},
 	"images.getFromFamily": {"images.getFromFamily"},
 	"images.insert":        {"images.create", "images.setLabels", "disks.useReadOnly"},
+	"images.list":          {"images.list"},
 	"images.patch":         {"images.update"},
 	"images.setLabels":     {"images.setLabels"},
-	// This call needs images.list. If the credentials lack it, the permissions on the image's project are tested
+	// This call needs images.list in the image's project. If the credentials lack it, the permissions on that project are tested
 	// instead.
 	"images.testIamPermissions": {},
 
 	"instanceGroups.addInstances":  {"instanceGroups.update", "instances.use"},
 	"instanceGroups.listInstances": {"instanceGroups.get", "instanceGroups.list"},
+
+	"instanceTemplates.aggregatedList": {"instanceTemplates.list"},
 
 	"instances.addAccessConfig":     {"instances.addAccessConfig", "subnetworks.useExternalIp"},
 	"instances.deleteAccessConfig":  {"instances.deleteAccessConfig"},

@@ -33,6 +33,7 @@ type Disk struct {
 	Status       string            // READY, CREATING, DELETING …
 	User         string            // the attached instance, or ""
 	Used         bool              // it was attached at some time, or created from a snapshot, an image or another disk
+	SourceImage  string            // path, or ""
 }
 
 // actual returns the labels that the disk has in the project.

@@ -8,12 +8,16 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
+	"strconv"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/shell"
 )
 
 // This file derives from the way into the machines what depends on it: the sources of the firewall rule, the address and
@@ -113,6 +117,26 @@ func (c Config) SSHNode(i Instance, gcloudEnv func(context.Context) ([]string, e
 		User: c.LoginUser(i), Address: i.SSHAddress(), ClusterAddress: i.Address, Instance: i.Identity(c.Project), Route: &route,
 		LoginAdvice: func(key string) string { return c.LoginAdvice(i, key) },
 	}
+}
+
+// LoginCommand returns a command with which a person logs in to a machine, by the way that Terraform takes. gcloud needs no key of
+// the provider, because it adds the person's own. The provider's proxy command is not included, because it may hold a credential.
+func (p Place) LoginCommand(i Instance) string {
+	words := []string{"gcloud", "compute", "ssh", i.Name, "--project", p.Project, "--zone", i.Zone}
+	if i.Via() == machines.ViaIAP {
+		return shell.Line(append(words, "--tunnel-through-iap")...)
+	}
+	if i.SSHAddress() == i.Address {
+		words = append(words, "--internal-ip")
+	}
+	var hops []string
+	for _, hop := range p.Route(i.Via(), i.Public).Jump {
+		hops = append(hops, hop.User+"@"+net.JoinHostPort(hop.Address, strconv.Itoa(cmp.Or(hop.Port, 22))))
+	}
+	if len(hops) > 0 {
+		words = append(words, "--", "-J", strings.Join(hops, ","))
+	}
+	return shell.Line(words...)
 }
 
 // These errors explain why a way cannot work.
