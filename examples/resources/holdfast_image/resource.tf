@@ -27,7 +27,7 @@ resource "holdfast_image" "base" {
   # Change it to rebuild with Debian's updates.
   triggers = { updates = "2026-11" }
 
-  # Keep the old image until the cluster uses the new one.
+  # Keep the old image if the new build fails.
   lifecycle {
     create_before_destroy = true
   }
