@@ -147,6 +147,7 @@ func (p *holdfast) Configure(ctx context.Context, req provider.ConfigureRequest,
 	e.Default.ClusterRef = env.ClusterRef{Location: m.Location, ID: m.ClusterID}
 	p.env.Store(e)
 	resp.ResourceData, resp.DataSourceData, resp.EphemeralResourceData = e, e, e
+	resp.ActionData = e
 }
 
 // Loaded implements protocol.StateObserver.

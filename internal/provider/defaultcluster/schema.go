@@ -20,7 +20,7 @@ const (
 // selectors are the attributes with which a configuration selects its own cluster.
 var selectors = []string{location, "local", "endpoints"}
 
-// A block is a resource, a data source or an ephemeral resource that can set location.
+// A block is a resource, a data source, an ephemeral resource or an action that can set location.
 type block struct {
 	kind tftypes.Type
 	// supplied has location, and cluster_id if the block has it, as the wrapped server declares them.

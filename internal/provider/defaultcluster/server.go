@@ -27,12 +27,14 @@ type Provider interface {
 // New returns a server that supplies the default cluster of p, and otherwise behaves as the wrapped one.
 func New(wrapped tfprotov6.ProviderServer, p Provider) tfprotov6.ProviderServer {
 	s := &server{ProviderServer: wrapped, provider: p}
+	s.ActionServer, _ = wrapped.(tfprotov6.ActionServer) // the framework's server is one
 	s.schemas = sync.OnceValue(s.loadSchemas)
 	return s
 }
 
 type server struct {
 	tfprotov6.ProviderServer
+	tfprotov6.ActionServer
 
 	provider Provider
 	schemas  func() schemas
@@ -42,7 +44,7 @@ type schemas struct {
 	declared *tfprotov6.GetProviderSchemaResponse
 	err      error
 
-	resources, dataSources, ephemerals map[string]*block
+	resources, dataSources, ephemerals, actions map[string]*block
 }
 
 func (s *server) loadSchemas() (all schemas) {
@@ -51,6 +53,7 @@ func (s *server) loadSchemas() (all schemas) {
 		d.ResourceSchemas, all.resources = declare(d.ResourceSchemas)
 		d.DataSourceSchemas, all.dataSources = declare(d.DataSourceSchemas)
 		d.EphemeralResourceSchemas, all.ephemerals = declare(d.EphemeralResourceSchemas)
+		all.actions = actionBlocks(d.ActionSchemas)
 	}
 	return all
 }

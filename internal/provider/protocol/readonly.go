@@ -5,11 +5,12 @@ package protocol
 
 import (
 	"context"
+	"slices"
 
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
 )
 
-// ReadOnlyProvider is a provider whose configuration can forbid changes. The server then refuses every apply and import
+// ReadOnlyProvider is a provider whose configuration can forbid changes. The server then refuses every apply, import and action
 // before it reaches a resource.
 type ReadOnlyProvider interface {
 	// ReadOnly is called after the provider has been configured.
@@ -36,4 +37,12 @@ func (s *server) ImportResourceState(ctx context.Context, req *tfprotov6.ImportR
 		return &tfprotov6.ImportResourceStateResponse{Diagnostics: refused}, nil
 	}
 	return s.ProviderServer.ImportResourceState(ctx, req)
+}
+
+func (s *server) InvokeAction(ctx context.Context, req *tfprotov6.InvokeActionRequest) (*tfprotov6.InvokeActionServerStream, error) {
+	if refused := s.refusal("invoke an action"); refused != nil {
+		result := []tfprotov6.InvokeActionEvent{{Type: tfprotov6.CompletedInvokeActionEventType{Diagnostics: refused}}}
+		return &tfprotov6.InvokeActionServerStream{Events: slices.Values(result)}, nil
+	}
+	return s.ActionServer.InvokeAction(ctx, req)
 }

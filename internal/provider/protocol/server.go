@@ -62,11 +62,13 @@ func New(p provider.Provider) tfprotov6.ProviderServer {
 	if withDefault, ok := p.(defaultcluster.Provider); ok {
 		served = defaultcluster.New(served, withDefault)
 	}
-	return &server{ProviderServer: served, provider: p, schemas: schemasOf(p)}
+	actions, _ := served.(tfprotov6.ActionServer) // both kinds of server are one
+	return &server{ProviderServer: served, ActionServer: actions, provider: p, schemas: schemasOf(p)}
 }
 
 type server struct {
 	tfprotov6.ProviderServer
+	tfprotov6.ActionServer
 
 	provider provider.Provider
 	schemas  *schemas

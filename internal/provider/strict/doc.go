@@ -9,7 +9,7 @@
 // typed schemas therefore remain the only description, for the resources and for the manual.
 //
 // An attribute whose keys are all required stays typed, because Terraform reports the missing key. That holds for all
-// attributes of data sources and ephemeral resources, whose calls pass unchanged.
+// attributes of data sources, ephemeral resources and actions, whose calls pass unchanged.
 //
 // # Plans
 //

@@ -23,6 +23,7 @@ func New(ctx context.Context, typed tfprotov6.ProviderServer, root string) (tfpr
 		return nil, fmt.Errorf("get the schemas: %s", schemas.Diagnostics[0].Detail)
 	}
 	s := &server{ProviderServer: typed, schemas: *schemas, resources: map[string]*block{}}
+	s.ActionServer, _ = typed.(tfprotov6.ActionServer) // a server without it declares no actions
 	s.declarations = sync.OnceValue(func() map[string][]declaration { return readDeclarations(root) })
 	s.provider, err = newBlock(schemas.Provider)
 	if err != nil {
@@ -45,6 +46,7 @@ func New(ctx context.Context, typed tfprotov6.ProviderServer, root string) (tfpr
 
 type server struct {
 	tfprotov6.ProviderServer
+	tfprotov6.ActionServer
 
 	schemas  tfprotov6.GetProviderSchemaResponse
 	provider *block

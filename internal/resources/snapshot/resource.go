@@ -3,7 +3,7 @@
 
 // Package snapshot implements the resource holdfast_snapshot. Whenever its triggers change, it saves all keys of a cluster:
 // to a file on the machine that runs Terraform, or through a server to a backup destination. It is meant for a snapshot before
-// a change, with the cluster resource depending on it.
+// a change, with the cluster resource depending on it. The action holdfast_backup uses the same code.
 //
 // Once saved, the file belongs to the user. The provider never deletes it, and does not save a new one just because the
 // file is missing, as it is when Terraform runs on another machine.
@@ -213,7 +213,7 @@ func (m *model) noCluster(isNew bool) diag.Diagnostic {
 		p.Next = "This is expected if the cluster is created in this apply. The next change of triggers saves one."
 		return diags.Warning(p)
 	}
-	p.Next = "Correct the location. If this apply creates the cluster, set allow_new_cluster = true, and use -replace if this resource already exists. " +
+	p.Next = "Correct the location. If this apply creates the cluster, set allow_new_cluster = true on the holdfast_snapshot, and use -replace if that already exists. " +
 		"Changes that depend on the snapshot were not applied."
 	return diags.Error(p)
 }
