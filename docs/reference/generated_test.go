@@ -63,6 +63,8 @@ func TestGenerated(t *testing.T) {
 		example("gce", "examples/resources/holdfast_cluster/gce.tf"),
 		example("gce", "examples/provider/gce.tf"),
 		example("machines", "examples/provider/ssh.tf"),
+		example("pipeline", "examples/pipeline/main.tf"),
+		example("pipeline", "examples/pipeline/tests/canary.tftest.hcl"),
 		example("services", "examples/resources/holdfast_cluster/dns_token.tf"),
 		example("tls", "examples/provider/api.tf"),
 	} {

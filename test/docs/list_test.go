@@ -42,6 +42,15 @@ var notRun = map[ref]string{
 	{guide("gce"), "gcloud services"}:                   followedInEmulator,
 	{guide("gce"), "terraform plan"}:                    followedInEmulator,
 	{guide("gce"), "curl --cacert"}:                     followedInEmulator,
+	{guide("pipeline"), "terraform test"}:               pipelineInEmulator,
+	{guide("pipeline"), ">canary.auto"}:                 pipelineInEmulator,
+	{guide("pipeline"), "HOLDFAST_READ_ONLY"}:           pipelineInEmulator,
+	{guide("pipeline"), ">restarts.auto"}:               pipelineInEmulator,
+	{guide("pipeline"), "terraform apply"}:              pipelineInEmulator,
+	{guide("pipeline"), "rm canary"}:                    pipelineInEmulator,
+	{guide("pipeline"), "snapshot backup"}:              pipelineInEmulator,
+	{guide("pipeline"), "snapshot fetch"}:               pipelineInEmulator,
+	{guide("pipeline"), "check.sh"}:                     pipelineInEmulator,
 	{gceAccess, "gcloud compute os-login"}:              "needs Google Cloud's OS Login",
 	{gceAccess, "gcloud kms"}:                           "needs Google Cloud's Key Management Service",
 	{"examples/modules/aws/README.md", "-replace="}:     "needs AWS: gce.TestForeignMachines replaces machines over SSH",
@@ -70,6 +79,8 @@ const (
 )
 
 const followedInEmulator = "needs Google Cloud: gce.TestGuide runs it in the emulator"
+
+const pipelineInEmulator = "needs Google Cloud: gce.TestPipelineGuide runs it in the emulator"
 
 const needsConsulNodes = "needs the machines of a Consul cluster: consul.TestMigrationGuide"
 

@@ -166,15 +166,19 @@ uuidgen() { cat /proc/sys/kernel/random/uuid; }
 // run runs commands in the working directory, confirms an apply, and returns the output.
 func (g *guide) run(script string) string {
 	g.t.Helper()
-	script = strings.ReplaceAll(script, " && ", "\n") // set -e ignores a failure on the left
-	cmd := exec.CommandContext(g.t.Context(), "bash", "-c", shellPrelude+script)
-	cmd.Dir, cmd.Stdin = g.tf.Path, strings.NewReader("yes\n")
-	cmd.Env = append(slices.Clone(g.tf.Env), "GUIDE_TERRAFORM="+g.tf.Program(), "TF_CLI_ARGS=-no-color")
-	out, err := cmd.CombinedOutput()
+	out, err := g.command(script).CombinedOutput()
 	if err != nil {
 		g.t.Fatalf("%s\n%v:\n%s", script, err, terraform.Tail(string(out), 60))
 	}
 	return string(out)
+}
+
+func (g *guide) command(script string) *exec.Cmd {
+	script = strings.ReplaceAll(script, " && ", "\n") // set -e ignores a failure on the left
+	cmd := exec.CommandContext(g.t.Context(), "bash", "-c", shellPrelude+script)
+	cmd.Dir, cmd.Stdin = g.tf.Path, strings.NewReader("yes\n")
+	cmd.Env = append(slices.Clone(g.tf.Env), "GUIDE_TERRAFORM="+g.tf.Program(), "TF_CLI_ARGS=-no-color")
+	return cmd
 }
 
 // requireNoWarningOfTheProject checks that the guide's preparation is complete.

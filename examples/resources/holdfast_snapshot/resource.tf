@@ -4,7 +4,7 @@ variable "holdfast" {
   default     = "/opt/holdfast/0.6.0/holdfast"
 }
 
-# Saved before each upgrade.
+# Saved before each upgrade. Without file, it goes to the cluster's backup.destination.
 resource "holdfast_snapshot" "before" {
   location = "local:/srv/orders"
   file     = "${path.module}/before-${sha256(var.holdfast)}.snap"

@@ -27,8 +27,8 @@ var snapshotBackupCommand = command.Command{
 	Usage:    "[options]",
 	Help: `Makes a server write a backup to backup.destination now, with the server's credentials and the
 cluster's recipients. The backup includes every previously acknowledged write, and the command returns
-once the server has verified it. It does not move the schedule, and expires with the scheduled backup
-before it. With ACLs, the token needs operator:write.
+once the server has verified it. It does not move the schedule, and expires with the scheduled backups
+around it. With ACLs, the token needs operator:write.
 
   $ holdfast snapshot backup
   $ holdfast snapshot backup -json`,

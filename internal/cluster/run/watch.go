@@ -33,12 +33,12 @@ type watch struct {
 
 // run waits until the named servers are healthy, and then until they have stayed so.
 func (c watch) run(ctx context.Context, names []string) error {
-	who := "node " + strings.Join(names, " and ")
-	c.steps.Progress(fmt.Sprintf("%s: wait until it has stayed healthy for %v", who, c.duration))
 	first, err := c.awaitHealthy(ctx, names)
 	if err != nil {
 		return err
 	}
+	who := "node " + strings.Join(names, " and ")
+	c.steps.Progress(fmt.Sprintf("%s: wait until it has stayed healthy for %v", who, c.duration))
 	var healthyFor time.Duration
 	lastSeen, blind := time.Now(), false
 	for healthyFor < c.duration {

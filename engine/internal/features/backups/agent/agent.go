@@ -13,7 +13,7 @@
 // backup is verified with its file key, which stays in memory until then.
 //
 // A requested backup ([Agent.Take]) neither moves the schedule nor counts toward the number of retained backups, so frequent
-// requests cannot displace older backups. It expires with the scheduled ones that precede it.
+// requests cannot displace older backups. It expires with the scheduled ones around it.
 //
 // # Limits
 //
