@@ -53,6 +53,8 @@ func TestMoveOpensAndClosesTheCluster(t *testing.T) {
 		refuse(move, step(preparing, migrateproto.Switched, completing(run)), `"preparing"`)
 		refuse("PUT "+migrateproto.CompletePath, fmt.Sprintf(`{"run": %d, "receipt": {}}`, run), `"preparing"`)
 
+		c.expectResponse(leader, "GET /v1/health/service/web", "", http.StatusServiceUnavailable, migratingText)
+
 		woken := make(chan string, 1)
 		go func() {
 			_, text := c.request(c.Node("c"), http.MethodGet, fmt.Sprintf("%s?index=%d&wait=1m", migrateproto.MovePath, preparing.Revision), "")
@@ -66,7 +68,10 @@ func TestMoveOpensAndClosesTheCluster(t *testing.T) {
 		refuse("PUT "+migrateproto.CompletePath, fmt.Sprintf(`{"run": %d}`, run), `"switching"`)
 		switching := c.stepMove(c.stepMove(overtaken, migrateproto.Preparing, ""), migrateproto.Switching, "")
 		refuse(move, step(overtaken, migrateproto.Switched, completing(run)), "another process")
-		c.expectResponse(leader, "PUT /v1/kv/k", "v", http.StatusServiceUnavailable, migratingText)
+		for _, request := range []string{"PUT /v1/kv/k", "GET /v1/kv/own", "PUT /v1/catalog/register", "POST /v1/query"} {
+			c.expectResponse(leader, request, "", http.StatusServiceUnavailable, migratingText)
+		}
+		c.expectResponse(leader, "GET /v1/health/service/web", "", http.StatusOK, "[]") // for DNS
 
 		switched := c.stepMove(switching, migrateproto.Switched, completing(run))
 		refuse("PUT "+migrateproto.Path, `{"source": "Consul dc1"}`, `"switched"`)

@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/features/importer"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
 // Right is the permission that a route requires before its handler runs. The zero value denies every request.
@@ -238,6 +239,15 @@ func (g *Guard) AdmitDuringMigration(ctx context.Context, traits routeattr.Set) 
 		return nil
 	}
 	return g.backend.Migration().Confirmed(ctx)
+}
+
+// AdmitReadDuringMigration is like AdmitDuringMigration for a request that changes nothing. During the switch of a move, the catalog
+// can be read: client nodes need it for DNS, which the fence of Consul refuses.
+func (g *Guard) AdmitReadDuringMigration(ctx context.Context, traits routeattr.Set) error {
+	if g.migrating() && traits.Has(routeattr.Catalog) && g.backend.Migration().Move().Phase == migrateproto.Switching {
+		return nil
+	}
+	return g.AdmitDuringMigration(ctx, traits)
 }
 
 // AdmitWhileReturning refuses changes of replicated data while a fleet switches back to Consul. Sessions can still be renewed.

@@ -105,7 +105,7 @@ func (rd *Reader) Catalog(w http.ResponseWriter, r *http.Request, p *request.Par
 	for {
 		all, m, err := rd.guard.Catalog(r.Context(), p.Partition, c)
 		if err == nil { // the node may have caught up with the start of a migration
-			err = rd.guard.AdmitDuringMigration(r.Context(), p.Traits)
+			err = rd.guard.AdmitReadDuringMigration(r.Context(), p.Traits)
 		}
 		switch {
 		case p.Cached && c == contract.Stale && errors.Is(err, contract.ErrNotReady):

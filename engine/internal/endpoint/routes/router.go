@@ -119,7 +119,11 @@ func (rt *Router) serve(w http.ResponseWriter, r *http.Request) error {
 			return nil
 		}
 	}
-	if err := rt.guard.AdmitDuringMigration(r.Context(), route.traits); err != nil {
+	admit := rt.guard.AdmitDuringMigration
+	if r.Method == http.MethodGet {
+		admit = rt.guard.AdmitReadDuringMigration
+	}
+	if err := admit(r.Context(), route.traits); err != nil {
 		return err
 	}
 	if err := rt.guard.AdmitWhileReturning(r, route.traits); err != nil {

@@ -68,15 +68,16 @@ func (a *attempt) keeps() bool {
 	return a.state.Load() == pending && (a.status == http.StatusTooManyRequests || a.status == http.StatusServiceUnavailable)
 }
 
-// hadNoEffect reports whether the response shows that the request had no effect, because the cluster is fenced or closed.
-func (a *attempt) hadNoEffect(k kind) bool {
+// hadNoEffect reports whether the response shows that the request had no effect, because the cluster is fenced or closed. Outside a
+// switch, a read that Consul refuses has met an ordinary rate limit, which its client should see.
+func (a *attempt) hadNoEffect(k kind, phase migrateproto.Phase) bool {
 	switch {
 	case !a.keeps():
 		return false
 	case a.to == toNode:
 		return a.status == http.StatusServiceUnavailable && a.header.Get(migrateproto.Header) != ""
 	}
-	return !k.isRead() && migrateproto.IsFenceRefusal(a.status, string(a.kept))
+	return (!k.isRead() || phase == migrateproto.Switching) && migrateproto.IsFenceRefusal(a.status, string(a.kept))
 }
 
 // Header implements http.ResponseWriter.

@@ -27,10 +27,12 @@ func (f *Front) ServeDNS(ctx context.Context, query *dns.Msg, from net.Addr, own
 	if agent.dnsAddress == "" {
 		return own()
 	}
-	if phase := f.situation().phase; !phase.ServedByConsul() {
+	// The node also answers during the switch, because the fence refuses reads, and a resolver would not wait for the copy.
+	if phase := f.situation().phase; !phase.ServedByConsul() || phase == migrateproto.Switching {
 		m := own()
-		// On the way back, Holdfast closes a moment before the node learns that Consul serves.
-		if m.Rcode != dns.RcodeServerFailure || phase != migrateproto.Returning {
+		// Holdfast closes a moment before the node learns that Consul serves again.
+		mayBeClosed := phase == migrateproto.Switching || phase == migrateproto.Returning
+		if m.Rcode != dns.RcodeServerFailure || !mayBeClosed {
 			return m
 		}
 	}

@@ -69,7 +69,8 @@ func TestDNS(t *testing.T) {
 			forwarded bool
 		}{
 			{address, preparing, dns.RcodeSuccess, true},
-			{address, switching, dns.RcodeSuccess, true},
+			{address, switching, dns.RcodeSuccess, false},
+			{address, switching, dns.RcodeServerFailure, true},
 			{"", preparing, dns.RcodeSuccess, false},
 			{address, switched, dns.RcodeServerFailure, false},
 			{address, returning, dns.RcodeNameError, false},

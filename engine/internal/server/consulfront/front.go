@@ -69,9 +69,8 @@ type Front struct {
 		quiet       chan struct{}
 		// edition grows with each one that the agent may have applied. It starts at 1.
 		edition uint64
-		// forwarded counts the writes of the cluster's data whose clients wait for the agent's answer. One whose client has left
-		// cannot be acknowledged any more, and may be applied at any time, as without a move.
-		forwarded int
+		// forwarded has the writes of the cluster's data that the agent has yet to answer, even if their clients have left.
+		forwarded map[*http.Request]struct{}
 
 		// following means that the move is known to be current. poll ends the request that waits for the next one.
 		following bool
@@ -112,6 +111,7 @@ func New(cfg Config) (*Front, error) {
 	f.mu.owner = stored.Owner
 	f.mu.imported = stored.Imported
 	f.mu.edition = 1
+	f.mu.forwarded = map[*http.Request]struct{}{}
 	f.mu.step = newPeriod()
 	f.mu.quiet = make(chan struct{})
 	close(f.mu.quiet)
@@ -194,13 +194,13 @@ func (f *Front) enterLocked(move migrateproto.Move) {
 }
 
 // take returns the route of a request. The caller must call done when it has used it, and before it waits.
-func (f *Front) take(k kind) (r route, done func()) {
+func (f *Front) take(k kind, req *http.Request) (r route, done func()) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	r = f.mu.routes[k]
 	if k.changesData() && r.to == toAgent {
-		f.mu.forwarded++
-		return r, f.endForwarded
+		f.mu.forwarded[req] = struct{}{}
+		return r, func() { f.endForwarded(req) }
 	}
 	if !k.changesServices() || r.to == held {
 		return r, func() {}
@@ -212,10 +212,22 @@ func (f *Front) take(k kind) (r route, done func()) {
 	return r, func() { f.endAgentWrite(r.to) }
 }
 
-func (f *Front) endForwarded() {
+func (f *Front) endForwarded(req *http.Request) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.mu.forwarded--
+	delete(f.mu.forwarded, req)
+}
+
+// hasAbandoned reports whether the agent has yet to answer a write to a path, whose client has left.
+func (f *Front) hasAbandoned(path string) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for req := range f.mu.forwarded {
+		if req.URL.Path == path && req.Context().Err() != nil {
+			return true
+		}
+	}
+	return false
 }
 
 func (f *Front) endAgentWrite(to destination) {

@@ -193,6 +193,59 @@ func TestSwitchIsNotReportedWhileConsulHasAWrite(t *testing.T) {
 	}
 }
 
+// The agent keeps retrying a write whose client has timed out.
+func TestAbandonedWriteIsOutstanding(t *testing.T) {
+	const retryTime = 14 * time.Second
+	abandon := func(m *machine) {
+		m.set(func(w *world) {
+			w.onAgent = func(w http.ResponseWriter, r *http.Request) {
+				time.Sleep(retryTime)
+				m.serveAs("agent", w, r)
+			}
+		})
+		ctx, cancel := context.WithCancel(m.t.Context())
+		write := m.callWith(ctx, "PUT", key, "old")
+		cancel()
+		m.is(write, "Put")
+		m.set(func(w *world) { w.onAgent = nil })
+	}
+	onMachine(t, func(m *machine) {
+		abandon(m)
+		m.step(switched)
+		m.is(m.call("PUT", key, "new"), "200 node")
+		for _, want := range []migrateproto.Cluster{"", holdfast} {
+			pass(retryTime - time.Second)
+			reports := m.now().reports
+			if got := reports[len(reports)-1][migrateproto.MetaServedBy]; got != string(want) {
+				m.t.Errorf("the node reports that it is served by %q, want %q", got, want)
+			}
+		}
+	})
+	onMachine(t, func(m *machine) {
+		abandon(m)
+		later := m.call("PUT", key, "new")
+		m.is(m.call("PUT", key+"2", "other"), "200 agent")
+		pass(2 * retryTime)
+		m.is(later, "200 agent")
+		m.expect("agent applies other", "agent applies old", "agent applies new")
+	})
+}
+
+func TestFencedReadWaitsForTheSwitch(t *testing.T) {
+	onMachine(t, func(m *machine) {
+		m.set(func(w *world) {
+			w.onAgent = func(w http.ResponseWriter, _ *http.Request) { http.Error(w, fenceText, http.StatusTooManyRequests) }
+		})
+		m.is(m.call("GET", key, ""), "429")
+		m.step(switching)
+		read := m.call("GET", key, "")
+		pass(2 * testHold)
+		m.is(read, waiting)
+		m.step(switched)
+		m.is(read, "200 node")
+	})
+}
+
 func TestHandoverWaitsForRegistrations(t *testing.T) {
 	onMachine(t, func(m *machine) {
 		registration := m.call("PUT", register+"?wait=500ms", "1")

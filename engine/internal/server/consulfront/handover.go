@@ -236,8 +236,8 @@ func (k *keeper) report() {
 	f.mu.Lock()
 	s, saveErr := f.mu.situation, f.mu.saveErr
 	// Consul retries a write that its fence has refused, for seconds. If the way back lifted the fence meanwhile, Consul would
-	// acknowledge the write, and the copy would undo it. The way back waits until every node reports that Holdfast serves it.
-	writesRemain := s.serving() == migrateproto.Holdfast && f.mu.forwarded > 0
+	// apply the write over a later one. The way back waits until every node reports that Holdfast serves it.
+	writesRemain := s.serving() == migrateproto.Holdfast && len(f.mu.forwarded) > 0
 	f.mu.Unlock()
 	meta := map[string]string{}
 	problem := ""

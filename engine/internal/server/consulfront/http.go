@@ -109,7 +109,7 @@ const (
 
 // try sends the request on its present route.
 func (x *exchange) try() (route, outcome) {
-	via, done := x.front.take(x.kind)
+	via, done := x.front.take(x.kind, x.r)
 	defer done()
 	switch via.to {
 	case held:
@@ -122,6 +122,10 @@ func (x *exchange) try() (route, outcome) {
 		renewWriteDeadline(x.w)
 		return via, x.send(via, x.own)
 	default:
+		// An agent retries a write that the fence has refused, and would apply it over the one that its client has sent since.
+		if x.kind == write && x.front.hasAbandoned(x.r.URL.Path) {
+			return via, deferred
+		}
 		if !x.charged && admission.HoldUpstream(x.w) != nil {
 			return via, answered
 		}
@@ -132,7 +136,7 @@ func (x *exchange) try() (route, outcome) {
 
 func (x *exchange) send(via route, to http.Handler) outcome {
 	a := newAttempt(x.w, via.to)
-	ctx, cancel := context.WithCancel(x.r.Context())
+	ctx, cancel := x.contextFor(via)
 	defer cancel()
 	move := func() {
 		if a.abandon() {
@@ -148,7 +152,7 @@ func (x *exchange) send(via route, to http.Handler) outcome {
 	}
 	run(to, a, x.request(ctx))
 	x.sent = true
-	if !x.streamed && a.hadNoEffect(x.kind) {
+	if !x.streamed && a.hadNoEffect(x.kind, x.front.situation().phase) {
 		x.refusal = &attempt{client: x.w, to: a.to, header: a.header, status: a.status, kept: a.kept}
 		return deferred
 	}
@@ -159,6 +163,21 @@ func (x *exchange) send(via route, to http.Handler) outcome {
 		x.front.copyToken(x.r.URL.Path, x.body)
 	}
 	return answered
+}
+
+// contextFor returns the context of an attempt. An agent keeps trying a write whose client has left, so the node keeps waiting for
+// its answer, unless it stops.
+func (x *exchange) contextFor(via route) (context.Context, context.CancelFunc) {
+	client := x.r.Context()
+	if via.to != toAgent || !x.kind.changesData() {
+		return context.WithCancel(client)
+	}
+	ctx, cancel := context.WithCancel(context.WithoutCancel(client))
+	stop := context.AfterFunc(x.front.cfg.Draining, func() { context.AfterFunc(client, cancel) })
+	return ctx, func() {
+		stop()
+		cancel()
+	}
 }
 
 // run calls a handler. One that aborts an abandoned response must not close the client's connection.

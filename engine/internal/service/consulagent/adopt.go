@@ -33,7 +33,8 @@ const (
 // error is a sentence for the operator; if read is true, everything else has been adopted. Adopt waits for the node's disk, but
 // not for the catalog.
 //
-// While Consul may be fenced, Adopt reads the files of an agent that is stopped, and leaves the expiry of TTL checks to the node.
+// While Consul may be fenced, Adopt reads the files of an agent that is stopped, or that hides its services because the fence
+// keeps it from resolving the token. It also leaves the expiry of TTL checks to the node.
 func (m *Mirror) Adopt(ctx context.Context) (read bool, err error) {
 	err = m.inTurn(ctx, func(ctx context.Context) error {
 		if !m.cfg.Services.Passive() {
@@ -123,7 +124,7 @@ func (m *Mirror) readSettled(ctx context.Context) (reading, error) {
 	for reads := 1; ; reads++ {
 		var stopped error
 		s, err := m.read(ctx)
-		if errors.Is(err, syscall.ECONNREFUSED) && m.mayBeFenced() {
+		if (errors.Is(err, syscall.ECONNREFUSED) || errors.Is(err, errFiltered)) && m.mayBeFenced() {
 			stopped = err
 			s, err = m.readStopped(ctx)
 		}

@@ -548,6 +548,25 @@ func TestStoppedAgentIsReadFromItsFiles(t *testing.T) {
 	})
 }
 
+// The fence keeps an agent from resolving a token that it has not cached, and the handover must not wait for that.
+func TestAgentThatHidesItsServicesIsReadFromItsFiles(t *testing.T) {
+	a := newFakeAgent(t)
+	n := a.node(nil)
+	n.wantProblem("")
+	a.intercept = func(w http.ResponseWriter, _ *http.Request) (bool, error) {
+		w.Header().Set(filteredHeader, "true")
+		_, _ = io.WriteString(w, "{}")
+		return true, nil
+	}
+	n.cfg.MayBeFenced = func() bool { return true }
+	if read, err := n.Adopt(t.Context()); !read || err == nil {
+		t.Errorf("Adopt returned %v, %v", read, err)
+	}
+	if got := n.entries().Checks["http"].Status; got != api.HealthPassing {
+		t.Errorf("a check that the node knew is %s", got)
+	}
+}
+
 func TestReturnWaitsForAnUnreachableAgent(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		a := newFakeAgent(t)
