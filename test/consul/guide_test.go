@@ -353,7 +353,7 @@ func TestMigrationGuide(t *testing.T) {
 
 	g.block("holdfast import") // an alternative, which TestImportSnapshot covers
 	// The move without an outage needs root, so test/move covers it.
-	for _, step := range []string{"-prepare", "holdfast redirect", "-status", "-switch\n", "-switch -reverse", "-finalize"} {
+	for _, step := range []string{"migrate -prepare", "holdfast redirect", "-status", "-switch\n", "-switch -reverse", "-finalize"} {
 		g.block(step)
 	}
 	if len(g.blocks) > 0 {

@@ -60,7 +60,7 @@ var notRun = map[ref]string{
 	{guide("migrate-from-consul"), "cp -r"}:             needsConsulNodes,
 	{guide("migrate-from-consul"), "holdfast validate"}: needsConsulNodes,
 	{guide("migrate-from-consul"), "-server=false"}:     needsConsulNodes,
-	{guide("migrate-from-consul"), "-prepare"}:          needsFleet,
+	{guide("migrate-from-consul"), "migrate -prepare"}:  needsFleet,
 	{guide("migrate-from-consul"), "holdfast redirect"}: needsFleet,
 	{guide("migrate-from-consul"), "-status"}:           needsFleet,
 	{guide("migrate-from-consul"), "-switch\n"}:         needsFleet,

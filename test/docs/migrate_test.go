@@ -76,7 +76,7 @@ func TestMigration(t *testing.T) {
 	s.follow(planMigration)
 	s.fails("holdfast kv get app/greeting")
 	if canBeFenced(t, consul) {
-		consul.write(fenceFile, ref{guide("migrate-from-consul"), "write_rate"}.find(t).Text)
+		consul.write(fenceFile, ref{migrationRules, "write_rate"}.find(t).Text)
 		consul.run("consul reload")
 	} else {
 		s.replace("readable -follow", "readable -follow -allow-unfenced")

@@ -147,12 +147,14 @@ func (p msgpackReader) key() (key migrateproto.Key, size uint64, err error) {
 		case "Namespace", "Partition":
 			b, _, err = p.bytes(256)
 			if scope := (Fields{string(name): string(b)}).scope(); scope != "" {
-				key.Unsupported = "it belongs to " + scope
+				key.Unsupported = OtherScope + scope
 			}
 		case "Flags":
 			key.Flags, err = p.number(name)
 		case "LockIndex":
 			key.LockIndex, err = p.number(name)
+		case "CreateIndex":
+			key.CreateIndex, err = p.number(name)
 		case "ModifyIndex":
 			key.ModifyIndex, err = p.number(name)
 		default:

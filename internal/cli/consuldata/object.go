@@ -6,6 +6,7 @@ package consuldata
 import (
 	"encoding/json"
 	"fmt"
+	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
@@ -26,6 +27,9 @@ func (f Fields) fields(name string) Fields {
 	return m
 }
 
+// OtherScope starts the reason why a key or object of another namespace, admin partition or peer is unsupported.
+const OtherScope = "it belongs to "
+
 // scope returns the namespace, admin partition or peer that the object belongs to, unless it is the default.
 func (f Fields) scope() string {
 	for _, name := range []string{"Namespace", "Partition", "Peer", "PeerName", "SamenessGroup"} {
@@ -40,7 +44,7 @@ func (f Fields) scope() string {
 func (f Fields) unsupported(kind migrateproto.Kind) string {
 	switch query := f.fields("Service"); {
 	case f.scope() != "":
-		return "it belongs to " + f.scope()
+		return OtherScope + f.scope()
 	case kind == migrateproto.KindPolicy && f.Text("Namespace") != "" && aclrules.ForEnterprise(f.Text("Rules")): // only Consul Enterprise sets Namespace
 		return "it has namespace, partition or sentinel blocks, which Holdfast would ignore: move their rules to the top level"
 	case kind == migrateproto.KindToken && (f.Text("Rules") != "" || f.Text("AccessorID") == ""):
@@ -86,6 +90,23 @@ func (f Fields) Object(kind migrateproto.Kind, node string) (o migrateproto.Obje
 		o.Unsupported = why
 	}
 	return o, nil
+}
+
+// Session converts a session. It merges the older field Checks into NodeChecks, because Consul enforces both.
+func (f Fields) Session() (api.Session, error) {
+	var s struct {
+		api.Session
+		Checks []string
+	}
+	if err := f.decode(&s); err != nil {
+		return api.Session{}, fmt.Errorf("decoding a session: %w", err)
+	}
+	for _, id := range s.Checks {
+		if !slices.Contains(s.NodeChecks, id) {
+			s.NodeChecks = append(s.NodeChecks, id)
+		}
+	}
+	return s.Session, nil
 }
 
 func convert[T any](f Fields, of func(T) migrateproto.Object) (migrateproto.Object, error) {

@@ -93,7 +93,7 @@ func IsSnapshot(f io.ReaderAt) bool {
 // ReadSnapshot is like Read for a snapshot, and returns its other tables. A key that cannot be stored is not an error:
 // its Unsupported field is set.
 func ReadSnapshot(f io.Reader, key func(*migrateproto.Key) error) (*Snapshot, error) {
-	s := &Snapshot{}
+	s := &Snapshot{Tombstones: map[string]uint64{}}
 	err := readSnapshot(bufio.NewReaderSize(f, 64<<10), func(k *migrateproto.Key, size uint64) error {
 		if k.Unsupported == "" {
 			k.Unsupported = OverLimit(len(k.Name), size)

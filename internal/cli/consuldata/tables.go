@@ -23,6 +23,7 @@ const (
 	recordKey         = 2
 	recordSession     = 3
 	recordLegacyACL   = 4
+	recordTombstone   = 5
 	recordQuery       = 7
 	recordIntention   = 12
 	recordToken       = 17
@@ -50,6 +51,8 @@ type Snapshot struct {
 	Mesh int
 	// Datacenter is the datacenter of the snapshot's nodes, or "" if they do not record it.
 	Datacenter string
+	// Tombstones has the index at which a key was deleted, for about 15 minutes. A recursive deletion has only its prefix.
+	Tombstones map[string]uint64
 }
 
 // read reads one record that is not a key.
@@ -64,6 +67,12 @@ func (s *Snapshot) read(p msgpackReader, record byte) error {
 			Ref: migrateproto.Ref{Kind: migrateproto.KindToken, ID: fmt.Sprintf("legacy-%d", len(s.Objects))}, Token: &api.ACLToken{}, Unsupported: "it is a token of Consul before 1.4",
 		})
 		return p.skip()
+	case record == recordTombstone:
+		k, _, err := p.key()
+		if k.Unsupported == "" {
+			s.Tombstones[string(k.Name)] = k.ModifyIndex
+		}
+		return err
 	case !isObject && record != recordRegister && record != recordSession:
 		return p.skip()
 	}
@@ -74,7 +83,7 @@ func (s *Snapshot) read(p msgpackReader, record byte) error {
 	case record == recordRegister:
 		err = s.register(f)
 	case record == recordSession:
-		s.Sessions = append(s.Sessions, api.Session{ID: f.Text("ID"), Name: f.Text("Name"), Node: f.Text("Node"), Behavior: f.Text("Behavior")})
+		err = s.addSession(f)
 	default:
 		err = cmp.Or(f.convertTimes("CreateTime", "ExpirationTime"), f.convertDurations("MaxTokenTTL"))
 		if err == nil {
@@ -90,6 +99,14 @@ func (s *Snapshot) read(p msgpackReader, record byte) error {
 func (s *Snapshot) add(f Fields, kind migrateproto.Kind, node string) error {
 	o, err := f.Object(kind, node)
 	s.Objects = append(s.Objects, o)
+	return err
+}
+
+func (s *Snapshot) addSession(f Fields) error {
+	session, err := f.Session()
+	if f.scope() == "" {
+		s.Sessions = append(s.Sessions, session)
+	}
 	return err
 }
 

@@ -43,12 +43,19 @@ func hasStatus(err error, status int) bool {
 	return ok && e.Status == status
 }
 
+// refusedByFence reports whether a rate limit of Consul's servers has refused a request.
+func refusedByFence(err error) bool {
+	e, ok := errors.AsType[*api.Error](err)
+	return ok && migrateproto.IsFenceRefusal(e.Status, e.Body)
+}
+
 // client sends requests to one cluster. It never retries a request. After a transient error, it sends the next request
 // to the next address.
 type client struct {
 	http    *http.Client
 	bases   []*url.URL
 	header  http.Header
+	marked  bool // its requests have migrateproto.OwnParameter
 	current atomic.Uint32
 	index   atomic.Uint64 // the highest index of any response
 }
@@ -106,6 +113,9 @@ func (c *client) do(ctx context.Context, r request, read func(*json.Decoder) err
 	at := c.current.Load()
 	u := *c.bases[int(at)%len(c.bases)]
 	u.Path, u.RawQuery = r.path, r.query
+	if c.marked {
+		u.RawQuery = strings.TrimPrefix(r.query+"&"+migrateproto.OwnParameter, "&")
+	}
 	bound, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	idle := time.AfterFunc(responseTimeout, func() { cancel(fmt.Errorf("no response for %v", responseTimeout)) })

@@ -31,6 +31,8 @@ type Info struct {
 	Notes []string
 	// TokenHash is the hash of the token with which the migration accesses the cluster.
 	TokenHash string
+	// Sealed means that the server of Consul that has responded refuses reads.
+	Sealed bool
 }
 
 // Name identifies the cluster to a person.
@@ -97,7 +99,10 @@ func ConnectHoldfast(ctx context.Context, cfg api.Config) (t Target, info Info, 
 // Connect is like ConnectHoldfast for a cluster that may also be Consul.
 func Connect(ctx context.Context, cfg api.Config) (t Target, info Info, done func(), err error) {
 	if t, info, done, err = ConnectHoldfast(ctx, cfg); errors.Is(err, ErrNotHoldfast) {
-		return connect(ctx, cfg, func(c *client) Target { return &consul{client: c} })
+		return connect(ctx, cfg, func(c *client) Target {
+			c.marked = true
+			return &consul{client: c}
+		})
 	}
 	return t, info, done, err
 }

@@ -24,6 +24,8 @@ type consul struct {
 	version string
 	// guard, if set, may refuse the restore of a snapshot.
 	guard func(context.Context) error
+	// frozen, if set, is read in place of the API.
+	frozen *frozen
 
 	// cache holds the complete ACL objects that the last call of Tables fetched individually, because Consul's lists
 	// omit some fields. last is the result of that call.
@@ -40,13 +42,17 @@ type consul struct {
 
 // Describe implements Source.
 func (c *consul) Describe(ctx context.Context) (Info, error) {
-	enabled, err := c.checkToken(ctx)
-	if err != nil {
-		return Info{}, err
+	enabled, tokenErr := c.checkToken(ctx)
+	if tokenErr != nil && !refusedByFence(tokenErr) {
+		return Info{}, tokenErr
 	}
 	var self agentSelf
 	if _, err := c.get(ctx, "/v1/agent/self", &self); err != nil {
 		return Info{}, err
+	}
+	// Under the fence, the token cannot be read. That is safe, because a snapshot is never filtered, and Tables checks the token again.
+	if tokenErr != nil && !self.Config.Server {
+		return Info{}, tokenErr
 	}
 	mode, keyList, err := c.enforcement(ctx, enabled, &self)
 	if err != nil {
@@ -54,7 +60,7 @@ func (c *consul) Describe(ctx context.Context) (Info, error) {
 	}
 	c.version, c.acl = self.Config.Version, mode
 	return Info{
-		Product: Consul, TokenHash: c.tokenHash(), Notes: c.notes(ctx),
+		Product: Consul, TokenHash: c.tokenHash(), Notes: c.notes(ctx), Sealed: isZero(self.DebugConfig.RequestLimitsReadRate),
 		State: migrateproto.State{Datacenter: self.Config.Datacenter, ACL: mode, Enforces: consulEnforces(keyList)},
 	}, nil
 }
@@ -90,6 +96,9 @@ func meshNote(n int) []string {
 
 // KeyIndex implements Source. For a missing key, Consul returns the index of the last change of any key.
 func (c *consul) KeyIndex(ctx context.Context) (uint64, error) {
+	if c.frozen != nil {
+		return c.frozen.contents.Index, nil
+	}
 	index, err := c.get(ctx, "/v1/kv/"+uuid.NewV4().String(), nil)
 	switch {
 	case !hasStatus(err, http.StatusNotFound):
@@ -106,8 +115,13 @@ type consulKey struct {
 	Flags, LockIndex, CreateIndex, ModifyIndex uint64
 }
 
+const notUTF8 = "its name is not valid UTF-8: only holdfast import can read it, from a snapshot"
+
 // Keys implements Source.
 func (c *consul) Keys(ctx context.Context, fn func(*migrateproto.Key) error) error {
+	if c.frozen != nil {
+		return c.frozen.keys(fn)
+	}
 	listed := false
 	index, err := c.do(ctx, request{method: http.MethodGet, path: "/v1/kv/", query: "recurse&consistent"}, each(func(e *consulKey) error {
 		listed = true
@@ -119,7 +133,7 @@ func (c *consul) Keys(ctx context.Context, fn func(*migrateproto.Key) error) err
 				return err
 			}
 			if len(exact) == 0 || exact[0].CreateIndex != e.CreateIndex {
-				k.Unsupported = "its name is not valid UTF-8: only holdfast import can read it, from a snapshot"
+				k.Unsupported = notUTF8
 			}
 		}
 		return fn(k)
@@ -128,6 +142,14 @@ func (c *consul) Keys(ctx context.Context, fn func(*migrateproto.Key) error) err
 		return nil
 	}
 	return err
+}
+
+// tombstones returns the deletions that Consul remembers. Only a snapshot has them.
+func (c *consul) tombstones() map[string]uint64 {
+	if c.frozen == nil {
+		return nil
+	}
+	return c.frozen.contents.Tombstones
 }
 
 // Checksum implements Target.

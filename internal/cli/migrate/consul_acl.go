@@ -35,14 +35,16 @@ func consulEnforces(keyListPolicy bool) migrateproto.Enforcement {
 // agentSelf is the response to /v1/agent/self.
 type agentSelf struct {
 	Config struct {
-		Datacenter, Version, NodeName string
-		Server                        bool
+		Datacenter, PrimaryDatacenter, Version, NodeName string
+		Server                                           bool
 	}
 	DebugConfig struct {
 		ACLDefaultPolicy       string
 		ACLResolverSettings    struct{ ACLDefaultPolicy string }
 		ACLEnableKeyListPolicy *bool
 		RequestLimitsWriteRate *float64 // nil before Consul 1.15
+		RequestLimitsReadRate  *float64 // likewise
+		AutoReloadConfig       bool
 		SessionTTLMin          string
 	}
 	Stats struct {

@@ -79,3 +79,26 @@ func TestEnforceNeedsAReload(t *testing.T) {
 		t.Errorf("the gaps are %q", gaps)
 	}
 }
+
+// With the fence of a migration with an outage, the clients of Consul would read old data after a switch.
+func TestEnforceNeedsTheReadRate(t *testing.T) {
+	s := httptest.NewServer(fencedServer(func(http.ResponseWriter) bool { return false }))
+	defer s.Close()
+	fleet := Fleet{&consul{client: must(newClient(api.Config{Addresses: []string{s.URL}}))(t)}}
+	if fence := must(fleet.Enforce(t.Context()))(t); fence.Enforced() || len(fence.Unsealed()) != 1 {
+		t.Errorf("a server that answers reads counts as sealed: %+v", fence)
+	}
+}
+
+// The reload of a single server could stop the cluster.
+func TestUncoverLeavesASingleServerAlone(t *testing.T) {
+	s := httptest.NewServer(fencedServer(func(http.ResponseWriter) bool { return true }))
+	defer s.Close()
+	fleet := Fleet{&consul{client: must(newClient(api.Config{Addresses: []string{s.URL}}))(t)}}
+	for _, want := range []int{0, 1} { // the first call has to reload it, because it is fenced
+		fence, unchecked, err := fleet.Uncover(t.Context())
+		if err != nil || fence.Remains() != "" || len(unchecked) != want {
+			t.Errorf("%q remains, and %q are unchecked, want %d: %v", fence.Remains(), unchecked, want, err)
+		}
+	}
+}

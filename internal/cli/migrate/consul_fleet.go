@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"net/http"
+	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
@@ -64,4 +65,68 @@ func (f Fleet) Agents(ctx context.Context) ([]migrateproto.Agent, error) {
 		}
 	}
 	return agents, nil
+}
+
+// A member is an entry of a gossip pool.
+type member struct {
+	Name   string
+	Tags   struct{ Role, DC string }
+	Status int
+}
+
+// The statuses of a member.
+const (
+	memberAlive = 1
+	memberLeft  = 3
+)
+
+func (f Fleet) members(ctx context.Context, query string) (all []member, err error) {
+	_, err = f.c.do(ctx, request{method: http.MethodGet, path: "/v1/agent/members", query: query}, into(&all))
+	return all, err
+}
+
+// Members is like Agents without their services. It works under the fence, because it reads a server's gossip.
+func (f Fleet) Members(ctx context.Context) ([]migrateproto.Agent, error) {
+	members, err := f.members(ctx, "")
+	agents := make([]migrateproto.Agent, len(members))
+	for i, m := range members {
+		agents[i] = migrateproto.Agent{Node: m.Name, Alive: m.Status == memberAlive, Server: m.Tags.Role == "consul"}
+	}
+	return agents, err
+}
+
+// Partners describes the other datacenters and the peers that Consul exchanges data with, in order.
+func (f Fleet) Partners(ctx context.Context) ([]string, error) {
+	self, err := f.c.agentSelf(ctx)
+	if err != nil {
+		return nil, err
+	}
+	servers, err := f.members(ctx, "wan=1")
+	if err != nil {
+		return nil, err
+	}
+	datacenters := []string{self.Config.PrimaryDatacenter}
+	for _, m := range servers {
+		if m.Status != memberLeft {
+			datacenters = append(datacenters, m.Tags.DC)
+		}
+	}
+	var all []string
+	for _, name := range datacenters {
+		if name != "" && name != self.Config.Datacenter {
+			all = append(all, "the datacenter "+name)
+		}
+	}
+	var peerings []struct{ Name, State string }
+	_, err = f.c.get(ctx, "/v1/peerings", &peerings)
+	if _, responded := errors.AsType[*api.Error](err); err != nil && !responded { // without the feature, the response is an error
+		return nil, err
+	}
+	for _, p := range peerings {
+		if p.State != "TERMINATED" && p.State != "DELETING" {
+			all = append(all, "the peer "+p.Name)
+		}
+	}
+	slices.Sort(all)
+	return slices.Compact(all), nil
 }

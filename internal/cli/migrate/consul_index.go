@@ -47,7 +47,7 @@ func (c *consul) raiseIndex(ctx context.Context, above uint64, fenced bool) (war
 		return "", err
 	}
 	if fenced {
-		err = c.restoreAbove(ctx, above)
+		err = c.restore(ctx, func(saved uint64) (uint64, bool) { return above + restoreMargin, saved <= above+restoreLead })
 	} else {
 		warning, err = c.writeAbove(ctx, above, index)
 	}
@@ -119,7 +119,7 @@ func (c *consul) writeAbove(ctx context.Context, above, index uint64) (warning s
 
 // withConnections returns a client for the same cluster that keeps n connections open.
 func (c *client) withConnections(n int) *client {
-	other := &client{http: new(*c.http), bases: c.bases, header: c.header}
+	other := &client{http: new(*c.http), bases: c.bases, header: c.header, marked: c.marked}
 	other.current.Store(c.current.Load())
 	if transport, ok := c.http.Transport.(*http.Transport); ok {
 		transport = transport.Clone()
@@ -129,9 +129,17 @@ func (c *client) withConnections(n int) *client {
 	return other
 }
 
-// restoreAbove streams a snapshot of Consul back to it with a higher index. Raft continues above the index of a snapshot
-// that it restores. Consul verifies the whole archive first, so an interrupted upload changes nothing.
-func (c *consul) restoreAbove(ctx context.Context, above uint64) error {
+// EndWatches restores Consul's own snapshot, which ends every blocking query and every agent's subscription to services. The
+// fence refuses only new calls, and an agent would answer from a subscription for as long as its clients keep asking. The caller
+// must have verified the fence, as for raiseIndex. guard may refuse the restore.
+func (f Fleet) EndWatches(ctx context.Context, guard func(context.Context) error) error {
+	f.c.guard = guard
+	return f.c.restore(ctx, func(saved uint64) (uint64, bool) { return saved, true })
+}
+
+// restore streams a snapshot of Consul back to it, with the index that reindex returns for the saved one. Raft continues above
+// the index of a snapshot that it restores. Consul verifies the whole archive first, so an interrupted upload changes nothing.
+func (c *consul) restore(ctx context.Context, reindex func(saved uint64) (index uint64, needed bool)) error {
 	bound, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	idle := time.AfterFunc(responseTimeout, func() { cancel(fmt.Errorf("no progress for %v", responseTimeout)) })
@@ -141,14 +149,15 @@ func (c *consul) restoreAbove(ctx context.Context, above uint64) error {
 		return err
 	}
 	defer func() { _ = saved.Body.Close() }() // it was only read
-	if indexOf(saved) > above+restoreLead {
+	index, needed := reindex(indexOf(saved))
+	if !needed {
 		return nil
 	}
 
 	upload, archive := io.Pipe()
 	rewritten := make(chan error, 1) // receives the one result of the goroutine
 	go func() {
-		err := consuldata.Reindex(archive, &progressReader{saved.Body, idle}, above+restoreMargin)
+		err := consuldata.Reindex(archive, &progressReader{saved.Body, idle}, index)
 		if err == nil && c.guard != nil { // Consul restores nothing before the upload has ended
 			err = c.guard(bound)
 		}

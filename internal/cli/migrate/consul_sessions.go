@@ -11,11 +11,11 @@ import (
 	"net/http"
 	"net/url"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
@@ -34,22 +34,17 @@ func IsStandIn(s *api.Session) bool { return strings.HasPrefix(s.Name, standInPr
 // Sessions returns Consul's sessions.
 func (f Fleet) Sessions(ctx context.Context) ([]api.Session, error) { return f.c.sessions(ctx) }
 
-// sessions merges the older field Checks into NodeChecks. Consul enforces both.
 func (c *consul) sessions(ctx context.Context) ([]api.Session, error) {
-	var listed []struct {
-		api.Session
-		Checks []string
-	}
-	if _, err := c.get(ctx, "/v1/session/list", &listed); err != nil {
+	var listed []consuldata.Fields
+	_, err := c.get(ctx, "/v1/session/list", &listed)
+	if err != nil {
 		return nil, err
 	}
 	all := make([]api.Session, len(listed))
-	for i := range listed {
-		all[i] = listed[i].Session
-		for _, id := range listed[i].Checks {
-			if !slices.Contains(all[i].NodeChecks, id) {
-				all[i].NodeChecks = append(all[i].NodeChecks, id)
-			}
+	for i, f := range listed {
+		all[i], err = f.Session()
+		if err != nil {
+			return nil, err
 		}
 	}
 	return all, nil
@@ -147,26 +142,45 @@ func (f Fleet) setHolders(ctx context.Context, holders map[string]string) error 
 	}
 	return inParallel(ctx, len(wrong), func(ctx context.Context, i int) error {
 		k := wrong[i]
-		if k.Session != "" {
-			if _, err := f.lock(ctx, k, "release", k.Session); err != nil { // it is false if the session has just expired
-				return err
-			}
-		}
-		holder := holders[string(k.Name)]
-		if holder == "" {
-			return nil
-		}
-		acquired, err := f.lock(ctx, k, "acquire", holder)
-		if e, ok := errors.AsType[*api.Error](err); err == nil && !acquired || ok && strings.Contains(e.Body, "invalid session") {
-			return transientError{fmt.Errorf("key %.80q cannot be locked in Consul yet, because of a lock delay", k.Name)}
+		done, err := f.setHolder(ctx, k, holders[string(k.Name)])
+		if err == nil && !done {
+			return transientError{fmt.Errorf("key %.80q cannot be locked in Consul yet, because it has a lock delay or has just changed", k.Name)}
 		}
 		return err
 	})
 }
 
-// lock acquires or releases a key, with its current value.
-func (f Fleet) lock(ctx context.Context, k *migrateproto.Key, verb, session string) (done bool, err error) {
-	query := url.Values{verb: {session}, "flags": {strconv.FormatUint(k.Flags, 10)}}
-	_, err = f.c.do(ctx, request{method: http.MethodPut, path: "/v1/kv/" + string(k.Name), query: query.Encode(), body: k.Value}, into(&done))
+// setHolder releases a key as it was listed, and gives it to a session unless that is empty. Consul writes the value with the
+// lock, so the transaction first checks that no client has changed it.
+func (f Fleet) setHolder(ctx context.Context, k *migrateproto.Key, holder string) (done bool, _ error) {
+	if len(k.Value) > maxTxnValue {
+		return f.setHolderOfLarge(ctx, k, holder)
+	}
+	name := string(k.Name)
+	write := keyWrite{keyVersion{index: k.ModifyIndex}.check(name)}
+	if k.Session != "" {
+		write = append(write, kvOp{Verb: "unlock", Key: name, Value: k.Value, Flags: k.Flags, Session: k.Session})
+	}
+	if holder != "" {
+		write = append(write, kvOp{Verb: "lock", Key: name, Value: k.Value, Flags: k.Flags, Session: holder})
+	}
+	refused, err := f.c.transactEach(ctx, []keyWrite{write})
+	return len(refused) == 0, err
+}
+
+// setHolderOfLarge is setHolder for a value that fits no transaction.
+func (f Fleet) setHolderOfLarge(ctx context.Context, k *migrateproto.Key, holder string) (done bool, _ error) {
+	if k.Session != "" {
+		if _, err := f.c.putKey(ctx, k, url.Values{"release": {k.Session}}); err != nil { // it is false if the session has just expired
+			return false, err
+		}
+	}
+	if holder == "" {
+		return true, nil
+	}
+	done, err := f.c.putKey(ctx, k, url.Values{"acquire": {holder}})
+	if e, ok := errors.AsType[*api.Error](err); ok && strings.Contains(e.Body, "invalid session") {
+		return false, nil
+	}
 	return done, err
 }

@@ -33,6 +33,19 @@ var consulPaths = map[migrateproto.Kind]struct{ list, one string }{
 
 // Tables implements Source.
 func (c *consul) Tables(ctx context.Context) (t migrateproto.Tables, err error) {
+	if c.frozen != nil {
+		t = c.frozen.contents.Tables
+	} else if t, err = c.readTables(ctx); err != nil {
+		return t, err
+	}
+	c.last, c.ids = t, map[migrateproto.Ref]string{}
+	for i := range t.Objects {
+		c.ids[t.Objects[i].Folded()] = t.Objects[i].ID
+	}
+	return t, nil
+}
+
+func (c *consul) readTables(ctx context.Context) (t migrateproto.Tables, err error) {
 	if t.Sessions, err = c.sessions(ctx); err != nil {
 		return t, err
 	}
@@ -53,10 +66,6 @@ func (c *consul) Tables(ctx context.Context) (t migrateproto.Tables, err error) 
 		return t, err
 	case enabled != (c.acl != migrateproto.ACLOff):
 		return t, partial("ACLs were enabled or disabled while it was read", "Run the command again.", nil)
-	}
-	c.last, c.ids = t, map[migrateproto.Ref]string{}
-	for i := range t.Objects {
-		c.ids[t.Objects[i].Folded()] = t.Objects[i].ID
 	}
 	return t, nil
 }

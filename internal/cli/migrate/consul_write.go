@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"net/http"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -158,46 +157,6 @@ func (c *consul) Apply(ctx context.Context, changes *migrateproto.Changes) error
 func expiresTooSoon(err error) bool {
 	e, ok := errors.AsType[*api.Error](err)
 	return ok && (strings.Contains(e.Body, "ExpirationTime cannot be less than") || strings.Contains(e.Body, "ExpirationTime cannot be before"))
-}
-
-// Consul accepts transactions of 64 operations and 512 KiB of JSON.
-const (
-	txnOps   = 64
-	txnBytes = 256 << 10
-)
-
-func (c *consul) writeKeys(ctx context.Context, changes *migrateproto.Changes) error {
-	type kvOp struct {
-		Verb, Key string
-		Value     []byte `json:",omitempty"`
-		Flags     uint64 `json:",omitempty"`
-	}
-	var ops []kvOp
-	for _, name := range changes.DeleteKeys {
-		ops = append(ops, kvOp{Verb: "delete", Key: string(name)})
-	}
-	for _, k := range changes.Keys {
-		if len(k.Value) <= txnBytes/2 {
-			ops = append(ops, kvOp{"set", string(k.Name), k.Value, k.Flags})
-			continue
-		}
-		put := request{method: http.MethodPut, path: "/v1/kv/" + string(k.Name), query: "flags=" + strconv.FormatUint(k.Flags, 10), body: k.Value}
-		if _, err := c.do(ctx, put, nil); err != nil {
-			return err
-		}
-	}
-	var txn []map[string]kvOp
-	size := 0
-	for i, op := range ops {
-		txn, size = append(txn, map[string]kvOp{"KV": op}), size+6*len(op.Key)+len(op.Value)*4/3
-		if len(txn) == txnOps || size >= txnBytes || i == len(ops)-1 {
-			if err := c.send(ctx, http.MethodPut, "/v1/txn", txn, nil); err != nil {
-				return err
-			}
-			txn, size = nil, 0
-		}
-	}
-	return nil
 }
 
 func (c *consul) delete(ctx context.Context, r migrateproto.Ref) error {

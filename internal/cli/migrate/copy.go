@@ -30,12 +30,23 @@ func NewCopy(source Source, from *Info, target Target, to *Info, o *Options, gua
 	r.moving, r.guard = true, guard
 	if c, isConsul := target.(*consul); isConsul {
 		c.guard = guard
+		r.newer = newNewerKeys(c, r.history.receipt)
 	}
 	return &Copy{r: r, secrets: to.Secrets}
 }
 
 // Plan compares the clusters, and returns an error if the copy needs more consent. It writes nothing.
 func (c *Copy) Plan(ctx context.Context) error { return c.r.explain(c.r.prepare(ctx)) }
+
+// Newer compares the clusters, and returns what clients have changed in a Consul target since the switch. It needs no consent.
+func (c *Copy) Newer(ctx context.Context) ([]Item, error) {
+	err := c.r.prepare(ctx)
+	lacksConsent := slices.ContainsFunc([]error{ErrConflict, ErrUnsupported, ErrWiderAccess, ErrNoReceipt}, func(e error) bool { return errors.Is(err, e) })
+	if err != nil && !lacksConsent {
+		return nil, err
+	}
+	return slices.DeleteFunc(slices.Clone(c.r.report.Kept), func(i Item) bool { return i.Reason != changedInConsul && i.Reason != newer.reason() }), nil
+}
 
 // RaiseIndex raises the index of a Consul target above the source's.
 func (c *Copy) RaiseIndex(ctx context.Context, fenced bool) error { return c.r.raiseIndex(ctx, fenced) }
@@ -181,8 +192,11 @@ func (g guarded) Apply(ctx context.Context, c *migrateproto.Changes) error {
 
 // writer returns the target for the writes of a pass.
 func (r *runner) writer() Target {
-	if r.guard == nil || r.pending != nil { // a closed target refuses an overtaken run itself
+	switch {
+	case r.guard == nil || r.pending != nil: // a closed target refuses an overtaken run itself
 		return r.target
+	case r.newer != nil:
+		return guarded{conditional{r.target, r.newer}, r.guard}
 	}
 	return guarded{r.target, r.guard}
 }

@@ -29,6 +29,21 @@ func (r *runner) moveRefusal() error {
 	return nil
 }
 
+// unseal makes a Consul cluster with the fence of a move readable for a dry run. It refuses any other migration with an outage.
+func (r *runner) unseal(ctx context.Context) error {
+	sealed, isConsul := r.source.(*consul)
+	if !isConsul {
+		sealed, isConsul = r.target.(*consul)
+	}
+	switch {
+	case !isConsul || r.moving || (!r.from.Sealed && !r.to.Sealed):
+		return nil
+	case r.DryRun:
+		return sealed.freeze(ctx)
+	}
+	return &problem.Cause{What: refused, Why: "Consul refuses reads", Next: "Replace the fence on each server of Consul with " + WriteFence + ", and reload them."}
+}
+
 // lockRefusal returns an error if the last pass found a lock that could get a second holder.
 func (r *runner) lockRefusal() error {
 	locks := r.lastKeys.locks
@@ -54,7 +69,7 @@ func (r *runner) fenceRefusal(ctx context.Context) error {
 	}
 	return &problem.Cause{
 		What: cutoverRefused, Err: ErrUnfenced, Why: fmt.Sprintf("%v, which would be lost: %s", ErrUnfenced, fence.Gaps()),
-		Next: "Add " + FenceConfig + " to each server of Consul, reload them, and run the command again. If all writers have stopped, -allow-unfenced skips this check.",
+		Next: "Add " + WriteFence + " to each server of Consul, reload them, and run the command again. If all writers have stopped, -allow-unfenced skips this check.",
 	}
 }
 

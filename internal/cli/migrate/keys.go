@@ -31,32 +31,48 @@ type keyState struct {
 // loadKeys reads the keys of the target.
 func (r *runner) loadKeys(ctx context.Context) error {
 	keys, unstorable := map[string]keyState{}, map[string]string{}
+	if r.newer != nil {
+		r.newer.beginListing()
+	}
 	err := r.target.Keys(ctx, func(k *migrateproto.Key) error {
 		name := string(k.Name)
 		if k.Unsupported != "" {
 			unstorable[name] = k.Unsupported
 			return nil
 		}
+		digest := k.Digest()
+		if r.newer != nil {
+			r.newer.observe(k, digest)
+		}
 		keys[name] = keyState{
-			digest: k.Digest(), size: keyBytes(k), index: k.ModifyIndex, origin: r.originOf(k),
+			digest: digest, size: keyBytes(k), index: k.ModifyIndex, origin: r.originOf(k),
 			copied: r.keys[name].copied || r.pending != nil && k.ModifyIndex > r.pending.KeyIndex,
 		}
 		return nil
 	})
-	if err == nil {
-		r.keys, r.unstorable, r.keyIndex = keys, unstorable, 0
+	if err != nil {
+		return err
 	}
-	return err
+	if r.newer != nil {
+		r.newer.endListing(r.newer.consul.tombstones())
+	}
+	r.keys, r.unstorable, r.keyIndex = keys, unstorable, 0
+	return nil
 }
 
-// originOf returns the provenance of a key of the target. The fence does not keep Consul from releasing the locks of a move, so
-// their indexes do not show that a client has written them.
+// originOf returns the provenance of a key of the target. In a move, its index does not show that a client has written it, so
+// isNewerKey decides that.
 func (r *runner) originOf(k *migrateproto.Key) provenance {
 	origin := r.history.ofKey(k)
-	if r.moving && origin == newer && (k.LockIndex > 0 || k.Session != "") {
+	if r.newer != nil && origin == newer {
 		return received
 	}
 	return origin
+}
+
+// isNewerKey reports whether a client has changed a key of the target since the switch of a move.
+func (r *runner) isNewerKey(name string, isLock bool) bool {
+	return r.newer != nil && r.newer.keeps(name, isLock)
 }
 
 // checksum returns the checksum of the keys that the target should have.
@@ -121,6 +137,9 @@ func (p *keyPass) compare(k *migrateproto.Key) error {
 	digest, write := k.Digest(), true
 	state.copied = state.copied || !exists || r.Overwrite
 	switch {
+	case (!exists || state.digest != digest) && r.isNewerKey(name, k.Session != "" || k.LockIndex > 0):
+		p.keep(Item{migrateproto.KindKey, name, changedInConsul})
+		write = false
 	case !exists:
 		count.Create++
 	case state.digest == digest: // same value: rewrite the key only if its index is below the source's
@@ -192,6 +211,8 @@ func (p *keyPass) prune() error {
 	slices.Sort(surplus)
 	for _, name := range surplus {
 		switch state := r.keys[name]; {
+		case r.isNewerKey(name, false):
+			p.keep(Item{migrateproto.KindKey, name, changedInConsul})
 		case !state.copied && state.origin != received:
 			p.keep(Item{migrateproto.KindKey, name, state.origin.reason()})
 		case !state.copied && r.from.Product == Consul && !utf8.ValidString(name):

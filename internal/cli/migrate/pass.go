@@ -54,7 +54,8 @@ func (r *runner) pass(ctx context.Context, write bool, interrupt <-chan struct{}
 	writes.addWrites(&plan.findings)
 	r.describe(writes, plan, &tables)
 	for i := range plan.put {
-		r.markCopied(&plan.put[i])
+		r.mark(r.copied, &plan.put[i])
+		r.mark(r.written, &plan.put[i])
 	}
 	return changes + plan.changes(), writeObjects(ctx, r.writer(), r.run(), plan)
 }
@@ -66,6 +67,9 @@ func (r *runner) describe(writes *findings, plan *objectPlan, source *migratepro
 	left, locks := source, r.lastKeys.locks
 	if r.moving { // sessions, locks and the services of agents move too
 		left, locks = &migrateproto.Tables{Objects: source.Objects}, nil
+	}
+	if r.moving && r.to.Product == Holdfast {
+		r.report.Moved = moved(source, len(r.lastKeys.locks))
 	}
 	r.report.NotCopied = slices.Concat([]string{}, NotCopied(left), r.from.Notes, autopilotNote(&r.from, &r.to))
 	r.report.Warnings = append(warnings(&r.from, &r.to), slices.Concat(plan.warnings, r.remarks)...)
@@ -149,7 +153,7 @@ func (r *runner) planObjects(ctx context.Context, from *migrateproto.Tables) (*o
 	c := &consent{
 		overwrite: r.Overwrite, prune: r.Prune, back: r.to.Product == Consul || r.history.receipt != nil, history: r.history,
 		secrets: r.to.Product == Holdfast && r.to.storesSecrets(),
-		copied:  r.isCopied, created: r.isCreated, needed: target.needed(r.to.TokenHash),
+		copied:  r.isCopied, created: r.isCreated, newer: r.isNewer, needed: target.needed(r.to.TokenHash),
 	}
 	if err := r.screenTarget(ctx, source, target); err != nil {
 		return nil, err
@@ -157,7 +161,7 @@ func (r *runner) planObjects(ctx context.Context, from *migrateproto.Tables) (*o
 	existing := target.byRef()
 	for i := range source {
 		if old := existing[source[i].Folded()]; r.Overwrite && source[i].Unsupported == "" && equal(&source[i], old) {
-			r.markCopied(old)
+			r.mark(r.copied, old)
 		}
 	}
 	r.occupied = r.occupied || slices.ContainsFunc(target, func(o migrateproto.Object) bool { return !o.Kind.IsACL() && !r.isCopied(&o) })
@@ -183,12 +187,11 @@ func (r *runner) withACLs() bool {
 	return r.from.ACL != migrateproto.ACLOff && (r.to.Product != Consul || r.to.ACL != migrateproto.ACLOff)
 }
 
-// markCopied records that an object was copied from the source. Consul chooses some IDs itself, so for Consul the object's
-// alias is recorded too.
-func (r *runner) markCopied(o *migrateproto.Object) {
-	r.copied[o.Folded()] = true
+// mark adds an object to a set. Consul chooses some IDs itself, so for Consul the object's alias is added too.
+func (r *runner) mark(set map[migrateproto.Ref]bool, o *migrateproto.Object) {
+	set[o.Folded()] = true
 	if alias, ok := aliasOf(o); ok && r.to.Product == Consul {
-		r.copied[alias] = true
+		set[alias] = true
 	}
 }
 

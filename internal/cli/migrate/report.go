@@ -30,10 +30,13 @@ type Report struct {
 	// Started means that the migration passed its initial checks and began to write. If it is not complete, some of the
 	// items in Deleted may already be gone.
 	Started bool `json:"started"`
-	// Kept is what the source lacks and the target keeps, although the options permit deletions.
+	// Kept is what the source lacks and the target keeps, although the options permit deletions. On the way back of a move, it also
+	// has what clients have changed in Consul after the switch.
 	Kept []Item `json:"kept"`
 	// WiderAccess lists how the target grants more than the source.
 	WiderAccess []Widening `json:"wider_access"`
+	// Moved describes what a move takes to Holdfast besides the data in Counts.
+	Moved []string `json:"moved,omitempty"`
 	// NotCopied describes what a migration never copies.
 	NotCopied []string `json:"not_copied"`
 	Locks     []Lock   `json:"locks"`
@@ -167,14 +170,31 @@ func NotCopied(t *migrateproto.Tables) (notes []string) {
 	if bound > 0 {
 		notes = append(notes, fmt.Sprintf("Prepared queries that are bound to a session (%d)", bound))
 	}
+	if services := agentServices(t); services != "" {
+		notes = append(notes, "Services of agents, which must be registered with the new ones: "+services)
+	}
+	return notes
+}
+
+// moved describes the data in a source's tables that only a move copies. locks counts its locked keys.
+func moved(t *migrateproto.Tables, locks int) (notes []string) {
+	if n := len(t.Sessions); n > 0 {
+		notes = append(notes, fmt.Sprintf("Sessions (%d) and their locks (%d), which the switch copies with their IDs", n, locks))
+	}
+	if services := agentServices(t); services != "" {
+		notes = append(notes, "Services of agents, which their client nodes adopt: "+services)
+	}
+	return notes
+}
+
+// agentServices lists the names of the services that agents have registered.
+func agentServices(t *migrateproto.Tables) string {
 	services := map[string]bool{}
 	for _, a := range t.Agents {
 		for _, name := range a.Services {
 			services[name] = true
 		}
 	}
-	if delete(services, "consul"); len(services) > 0 {
-		notes = append(notes, "Services of agents, which must be registered with the new ones: "+strings.Join(slices.Sorted(maps.Keys(services)), ", "))
-	}
-	return notes
+	delete(services, "consul")
+	return strings.Join(slices.Sorted(maps.Keys(services)), ", ")
 }

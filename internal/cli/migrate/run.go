@@ -64,6 +64,7 @@ type runner struct {
 	pending  *migrateproto.Pending       // nil unless the target is closed
 	moving   bool                        // the caller of a Copy also copies the sessions
 	guard    func(context.Context) error // as in NewCopy, or nil
+	newer    *newerKeys                  // nil except on the way back of a move
 	tables   migrateproto.Tables         // of the source, as last read
 	remarks  []string                    // warnings that no pass repeats
 
@@ -73,6 +74,7 @@ type runner struct {
 	passes     uint64
 	lastKeys   *keyPass
 	copied     map[migrateproto.Ref]bool
+	written    map[migrateproto.Ref]bool // the part of copied that this process has sent
 	history    history
 	receipt    *migrateproto.Receipt // of the last comparison that found nothing to copy
 	occupied   bool                  // the target has data of its own
@@ -114,7 +116,8 @@ func Run(ctx context.Context, source Source, from Info, target Target, to Info, 
 
 func newRunner(source Source, from *Info, target Target, to *Info, o *Options) *runner {
 	return &runner{
-		Options: *o, source: source, target: target, from: *from, to: *to, pending: to.Pending, lastKeys: &keyPass{}, copied: map[migrateproto.Ref]bool{}, history: historyOf(from, to, o),
+		Options: *o, source: source, target: target, from: *from, to: *to, pending: to.Pending, lastKeys: &keyPass{}, history: historyOf(from, to, o),
+		copied: map[migrateproto.Ref]bool{}, written: map[migrateproto.Ref]bool{},
 		report: &Report{Source: from.Name(), Target: to.Name(), DryRun: o.DryRun, Warnings: warnings(from, to)},
 	}
 }
@@ -122,6 +125,9 @@ func newRunner(source Source, from *Info, target Target, to *Info, o *Options) *
 // prepare checks that the migration may start. It writes nothing.
 func (r *runner) prepare(ctx context.Context) error {
 	if err := cmp.Or(compatible(&r.from, &r.to), checkSecrets(&r.to, r.Secrets), r.moveRefusal()); err != nil {
+		return err
+	}
+	if err := r.unseal(ctx); err != nil {
 		return err
 	}
 	if r.to.Product == Holdfast {
@@ -329,14 +335,12 @@ func (r *runner) converge(ctx context.Context) (difference string, err error) {
 	if _, err := r.pass(ctx, true, nil); err != nil {
 		return "", err
 	}
-	if !r.Online {
-		sum, err := r.target.Checksum(ctx)
-		if err != nil {
-			return "", err
-		}
-		if sum != r.checksum() {
-			return "the keys of the target differ from those that were written", r.loadKeys(ctx)
-		}
+	difference, err = r.verifyKeys(ctx)
+	if err != nil {
+		return "", err
+	}
+	if difference != "" {
+		return difference, r.loadKeys(ctx)
 	}
 	if !retry.Sleep(ctx, r.Quiet-time.Since(start)) {
 		return "", ctx.Err()
@@ -359,10 +363,41 @@ func (r *runner) converge(ctx context.Context) (difference string, err error) {
 	if err := r.refusal(); err != nil {
 		return "", err
 	}
-	r.receipt = migrateproto.NewReceipt(r.from.origin(), seen, r.withACLs(), slices.Concat(r.lastKeys.skipped, plan.skipped))
+	r.receipt = migrateproto.NewReceipt(r.from.origin(), seen, r.withACLs(), slices.Concat(r.lastKeys.skipped, plan.skipped, r.movedLocks()))
 	index, err := r.source.KeyIndex(ctx)
 	if r.report.SourceIndex = r.source.Index(); err == nil && !r.Online && index != r.keyIndex {
 		return "keys of the source are still being written", nil
 	}
 	return "", err
+}
+
+// verifyKeys returns how the keys of the target differ from those that were written, or "".
+func (r *runner) verifyKeys(ctx context.Context) (difference string, _ error) {
+	switch {
+	case r.Online:
+		return "", nil
+	case r.newer != nil: // every other write was confirmed, and a checksum would never match while a client of Consul writes
+		refused := r.newer.takeRefused()
+		if len(refused) == 0 {
+			return "", nil
+		}
+		r.writes.subtract(refused)
+		return fmt.Sprintf("keys have changed in Consul during the copy (%d), such as %.80q", len(refused), refused[0].name), nil
+	}
+	sum, err := r.target.Checksum(ctx)
+	if err != nil || sum == r.checksum() {
+		return "", err
+	}
+	return "the keys of the target differ from those that were written", nil
+}
+
+// movedLocks returns the entries of the receipt for the locks of a move.
+func (r *runner) movedLocks() (refs []migrateproto.Ref) {
+	if !r.moving {
+		return nil
+	}
+	for _, k := range r.lastKeys.locked[:min(len(r.lastKeys.locked), migrateproto.MaxLocks)] {
+		refs = append(refs, migrateproto.LockRef(string(k.Name)))
+	}
+	return refs
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // SwitchBack makes Consul serve the fleet.
@@ -29,13 +30,14 @@ func (m *Mover) SwitchBack(ctx context.Context) error {
 		return err
 	}
 	fence, err := m.lift(ctx)
+	m.fleet.Thaw()
 	if err != nil && served && fence.Complete() { // nothing has changed, so the pause can end
 		return errors.Join(err, m.step(ctx, &migrateproto.Step{To: migrateproto.Switched}))
 	}
 	if err != nil {
 		return err
 	}
-	m.Copy.Progress("Consul accepts writes. Copying the changes and the locks")
+	m.options.Progress("Consul accepts writes. Copying the changes and the locks")
 	// The locks are held before the copy, against clients that reach Consul directly, and again after it, when they are final.
 	for _, step := range []func(context.Context) error{m.holdLocks, m.copy.Equalize} {
 		if err := m.persist(ctx, step); err != nil {
@@ -62,13 +64,14 @@ func (m *Mover) cancel(ctx context.Context) error {
 // startBack does what needs no pause.
 func (m *Mover) startBack(ctx context.Context) error {
 	if m.move.Phase == migrateproto.Switched {
-		if err := m.awaitFleet(ctx, func(ctx context.Context) error { return rest(ctx, fleetPoll) }); err != nil {
+		if err := m.checkBack(ctx); err != nil {
 			return err
 		}
 	}
-	o := m.Copy
-	o.Overwrite, o.Prune = true, true
-	m.copy = migrate.NewCopy(m.holdfast.Target, &m.holdfast.Info, m.consul.Target, &m.consul.Info, &o, m.unchanged)
+	if err := m.persist(ctx, m.fleet.Freeze); err != nil {
+		return err
+	}
+	m.copy = m.newCopyBack()
 	if err := m.persist(ctx, m.copy.Plan); err != nil {
 		return err
 	}
@@ -77,13 +80,34 @@ func (m *Mover) startBack(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		return m.copy.RaiseIndex(ctx, fence.AtLeader() && stateOf(fence).open == 0)
+		return m.copy.RaiseIndex(ctx, isClosed(fence))
 	})
 }
 
+// checkBack returns an error unless only client nodes use Consul, and no write from before the switch can still reach it.
+func (m *Mover) checkBack(ctx context.Context) error {
+	err := m.awaitFleet(ctx, func(ctx context.Context) error { return rest(ctx, fleetPoll) })
+	if err == nil {
+		err = m.awaitNoCallers(ctx)
+	}
+	if refused, ok := errors.AsType[*problem.Cause](err); ok {
+		refused.Next += " If you do not go back now, put the fence back into the files of Consul's servers."
+	}
+	return err
+}
+
+func (m *Mover) newCopyBack() *migrate.Copy {
+	o := m.options
+	o.Overwrite, o.Prune = true, true
+	return migrate.NewCopy(m.holdfast.Target, &m.holdfast.Info, m.consul.Target, &m.consul.Info, &o, m.unchanged)
+}
+
+// isClosed reports whether no client can write to Consul, so that a restore of its own snapshot loses nothing.
+func isClosed(fence migrate.Fence) bool { return fence.AtLeader() && stateOf(fence).open == 0 }
+
 // lift lifts the fence, or returns an error.
 func (m *Mover) lift(ctx context.Context) (migrate.Fence, error) {
-	m.Copy.Progress("Reloading the servers of Consul to lift the fence")
+	m.options.Progress("Reloading the servers of Consul to lift the fence")
 	fence, err := m.fence(ctx, func(ctx context.Context) (migrate.Fence, error) {
 		if err := m.unchanged(ctx); err != nil {
 			return nil, err

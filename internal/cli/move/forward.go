@@ -4,12 +4,17 @@
 package move
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"strings"
 	"time"
+
+	"golang.org/x/sync/errgroup"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 const (
@@ -26,19 +31,24 @@ type forward struct {
 	took  time.Duration // by the last pass
 }
 
-// startForward compares the clusters, and makes the first pass.
-func (m *Mover) startForward(ctx context.Context) (*forward, error) {
-	o := m.Copy
+// planForward compares the clusters. The fence must have been inspected.
+func (m *Mover) planForward(ctx context.Context) (*forward, error) {
+	o := m.options
 	if m.move.Returned { // all that Holdfast had was copied back
 		o.Overwrite, o.Prune = true, true
 	}
 	m.copy = migrate.NewCopy(m.consul.Target, &m.consul.Info, m.holdfast.Target, &m.holdfast.Info, &o, m.unchanged)
+	if m.sealed {
+		if err := m.persist(ctx, m.fleet.Freeze); err != nil {
+			return nil, err
+		}
+	}
 	if err := m.persist(ctx, m.copy.Plan); err != nil {
 		return nil, err
 	}
 	f := &forward{Mover: m}
 	f.locks.observe(time.Now(), m.copy.Sessions())
-	return f, f.run(ctx, m.copy.Pass)
+	return f, nil
 }
 
 // run makes a pass of any kind.
@@ -64,17 +74,39 @@ func (f *forward) follow(ctx context.Context) error {
 
 // expectedPause measures the last copy of a switch.
 func (f *forward) expectedPause(ctx context.Context) (time.Duration, error) {
-	err := f.run(ctx, f.copy.Rehearse)
+	err := f.run(ctx, func(ctx context.Context) error {
+		if err := f.fleet.Freeze(ctx); err != nil {
+			return err
+		}
+		if !f.sealed {
+			defer f.fleet.Thaw()
+		}
+		return f.copy.Rehearse(ctx)
+	})
 	return f.took + fenceTime, err
 }
 
-// Prepare copies Consul's data, and starts the move if necessary.
+// Prepare copies Consul's data, and starts the move if necessary. A dry run only compares the clusters.
 func (m *Mover) Prepare(ctx context.Context) error {
 	if err := m.require(migrateproto.NoMove, migrateproto.Preparing); err != nil {
 		return err
 	}
-	f, err := m.startForward(ctx)
+	fence, err := m.fence(ctx, m.fleet.Fence)
 	if err != nil {
+		return err
+	}
+	if err := m.checkSource(ctx, fence); err != nil {
+		return err
+	}
+	f, err := m.planForward(ctx)
+	if err != nil {
+		return err
+	}
+	if m.options.DryRun {
+		m.copy.CopyAutopilot(ctx)
+		return nil
+	}
+	if err := f.run(ctx, m.copy.Pass); err != nil {
 		return err
 	}
 	pause, err := f.expectedPause(ctx)
@@ -88,8 +120,10 @@ func (m *Mover) Prepare(ctx context.Context) error {
 // Switch makes Holdfast serve the fleet.
 func (m *Mover) Switch(ctx context.Context) error {
 	switch m.move.Phase {
-	case migrateproto.Switched, migrateproto.Finalized:
+	case migrateproto.Finalized:
 		return nil
+	case migrateproto.Switched:
+		return m.endWatches(ctx)
 	case migrateproto.Returning:
 		return m.stay(ctx)
 	default:
@@ -104,15 +138,26 @@ func (m *Mover) Switch(ctx context.Context) error {
 	if err := fence.Unknown(); err != nil {
 		return refusal(fmt.Sprintf("a server of Consul cannot be fenced: %v", err), startServer)
 	}
-	f, err := m.startForward(ctx)
+	switch {
+	case !fence.Any():
+		if err := m.checkSource(ctx, fence); err != nil {
+			return err
+		}
+	case m.move.Phase == migrateproto.Preparing && !fence.AtLeader(): // Consul still serves, so the checks must not be skipped
+		return refusal("some servers of Consul have applied the fence before the switch", removeFence+" Then run "+backCommand+", and start again.")
+	}
+	f, err := m.planForward(ctx)
 	if err != nil {
+		return err
+	}
+	if err := f.run(ctx, m.copy.Pass); err != nil {
 		return err
 	}
 	expected := m.move.Pause
 	switch {
 	case !fence.Any():
-		expected, err = f.check(ctx)
-	case m.move.Phase == migrateproto.Preparing: // writes may be waiting already
+		expected, err = f.check(ctx, fence)
+	case m.move.Phase == migrateproto.Preparing: // requests may be failing already
 		err = m.awaitFleet(ctx, f.follow)
 	}
 	if err != nil {
@@ -126,21 +171,19 @@ func (m *Mover) Switch(ctx context.Context) error {
 	if err := f.enforce(ctx); err != nil {
 		return err
 	}
-	return f.open(ctx, start)
+	if err := f.open(ctx, start); err != nil {
+		return err
+	}
+	return m.endWatches(ctx)
 }
 
 // check returns the expected pause, or an error if the fleet is not ready for it.
-func (f *forward) check(ctx context.Context) (time.Duration, error) {
+func (f *forward) check(ctx context.Context, fence migrate.Fence) (time.Duration, error) {
 	if err := f.awaitFleet(ctx, f.follow); err != nil {
 		return 0, err
 	}
-	if wait := f.locks.blind(time.Now()); wait > 0 {
-		f.Copy.Progress("Following Consul for %v, until the delay of any lock that was lost earlier has passed", wait.Round(time.Second))
-	}
-	for f.locks.blind(time.Now()) > 0 {
-		if err := f.follow(ctx); err != nil {
-			return 0, err
-		}
+	if err := f.observe(ctx, fence); err != nil {
+		return 0, err
 	}
 	pause, err := f.expectedPause(ctx)
 	if err != nil {
@@ -153,9 +196,31 @@ func (f *forward) check(ctx context.Context) (time.Duration, error) {
 	return pause, f.awaitFleet(ctx, f.follow) // again, because a machine may have failed or joined since
 }
 
+// observe looks for the clients of Consul's servers. Meanwhile it follows Consul, until the delay of any lock that was lost earlier
+// has passed.
+func (f *forward) observe(ctx context.Context, fence migrate.Fence) error {
+	wait := max(f.locks.blind(time.Now()), callerWindow)
+	f.options.Progress("Following Consul for %v, to find its lock delays and the clients of its servers", wait.Round(time.Second))
+	end := time.Now().Add(wait)
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error {
+		callers, err := fence.Callers(ctx, wait)
+		return cmp.Or(err, callersRefusal(callers))
+	})
+	group.Go(func() error {
+		for time.Now().Before(end) || f.locks.blind(time.Now()) > 0 {
+			if err := f.follow(ctx); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+	return group.Wait()
+}
+
 // enforce fences Consul. If no server has the fence in its configuration, it ends the pause.
 func (f *forward) enforce(ctx context.Context) error {
-	f.Copy.Progress("Reloading the servers of Consul to fence them")
+	f.options.Progress("Reloading the servers of Consul to fence them")
 	fence, err := f.fence(ctx, f.fleet.Enforce)
 	if err != nil || fence.Enforced() {
 		return err
@@ -170,13 +235,20 @@ func (f *forward) enforce(ctx context.Context) error {
 
 // notEnforced is the refusal of a fence that is not enforced.
 func notEnforced(fence migrate.Fence) error {
-	return fenceRefusal(fence, fence.Gaps(), advise(migrateproto.Switching, true, stateOf(fence)).before)
+	why := fence.Gaps()
+	if names := fence.Unsealed(); len(names) > 0 {
+		why = "the fence lacks read_rate = 0 on " + strings.Join(names, ", ") + ", so its clients would get old data"
+	}
+	return fenceRefusal(fence, why, advise(migrateproto.Switching, true, stateOf(fence)).before)
 }
 
 // open copies the last changes and the sessions, and opens Holdfast.
 func (f *forward) open(ctx context.Context, start time.Time) error {
-	f.Copy.Progress("Consul is fenced. Copying the last changes and the sessions")
+	f.options.Progress("Consul is fenced. Copying the last changes and the sessions")
 	err := f.persist(ctx, func(ctx context.Context) error {
+		if err := f.fleet.Freeze(ctx); err != nil {
+			return err
+		}
 		if err := f.copy.Equalize(ctx); err != nil {
 			return err
 		}
@@ -201,7 +273,22 @@ func (f *forward) open(ctx context.Context, start time.Time) error {
 	return nil
 }
 
-// stay abandons an interrupted way back. Holdfast's data has not changed since it began.
+// endWatches ends the watches that clients of a fenced Consul began earlier, which would never see a change or an error.
+func (m *Mover) endWatches(ctx context.Context) error {
+	err := m.persist(ctx, func(ctx context.Context) error {
+		fence, err := m.fleet.Fence(ctx)
+		if err != nil || !isClosed(fence) { // the status then asks for the fence
+			return err
+		}
+		return m.fleet.EndWatches(ctx, m.unchanged)
+	})
+	if err != nil {
+		return &problem.Cause{What: "Holdfast serves, but the watches on Consul were not ended", Why: err.Error(), Next: "Run the command again.", Err: err}
+	}
+	return nil
+}
+
+// stay abandons an interrupted way back. Holdfast's data has not changed since it began, but Consul's may have.
 func (m *Mover) stay(ctx context.Context) error {
 	if err := m.step(ctx, &migrateproto.Step{To: migrateproto.Returning}); err != nil { // stops the process that began it
 		return err
@@ -213,15 +300,23 @@ func (m *Mover) stay(ctx context.Context) error {
 	if !fence.Enforced() {
 		return notEnforced(fence)
 	}
-	err = m.persist(ctx, func(ctx context.Context) error { // to learn Consul's index
-		if _, err := m.consul.KeyIndex(ctx); err != nil {
+	var newer []migrate.Item
+	err = m.persist(ctx, func(ctx context.Context) (err error) {
+		if err := m.fleet.Freeze(ctx); err != nil {
 			return err
 		}
-		_, err := m.consul.Tables(ctx)
+		newer, err = m.newCopyBack().Newer(ctx)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	return m.step(ctx, &migrateproto.Step{To: migrateproto.Switched, Received: m.consul.Index()})
+	if len(newer) > 0 {
+		why := fmt.Sprintf("Consul has accepted writes that Holdfast lacks (%d), such as of %s %.80q", len(newer), newer[0].Kind, newer[0].Name)
+		return refusal(why, removeFence+" Then complete the way back, and switch again.")
+	}
+	if err := m.step(ctx, &migrateproto.Step{To: migrateproto.Switched, Received: m.consul.Index()}); err != nil {
+		return err
+	}
+	return m.endWatches(ctx)
 }

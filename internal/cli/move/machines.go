@@ -27,6 +27,8 @@ type survey struct {
 	consul, holdfast []migrateproto.Agent
 	// sessions are Consul's.
 	sessions []api.Session
+	// gossipOnly means that Consul's catalog was not read, so that its sessions and services are unknown.
+	gossipOnly bool
 }
 
 // alive returns the live agents by name. Both products ignore the case of a name.
@@ -50,8 +52,8 @@ func (s *survey) machines() (n int) {
 	return n
 }
 
-// remaining returns the machines that prevent the next switch in a phase, by name. The operator accepts to leave some behind.
-func (s *survey) remaining(phase migrateproto.Phase, leftBehind []string) []Machine {
+// remaining returns the machines that prevent the next switch in a phase, by name.
+func (s *survey) remaining(phase migrateproto.Phase) []Machine {
 	agents, nodes := alive(s.consul), alive(s.holdfast)
 	hasSession := map[string]bool{}
 	for i := range s.sessions {
@@ -59,34 +61,24 @@ func (s *survey) remaining(phase migrateproto.Phase, leftBehind []string) []Mach
 			hasSession[strings.ToLower(session.Node)] = true
 		}
 	}
-	left := map[string]bool{}
-	for _, name := range leftBehind {
-		left[strings.ToLower(name)] = true
-	}
 	names := maps.Clone(nodes)
 	maps.Copy(names, agents)
 	all := []Machine{}
 	for _, name := range slices.Sorted(maps.Keys(names)) {
 		m := unfitToReturn(agents[name], nodes[name])
 		if phase.ServedByConsul() {
-			m = unprepared(agents[name], nodes[name], hasSession[name])
+			m = unprepared(agents[name], nodes[name], hasSession[name], !s.gossipOnly)
 		}
-		switch {
-		case m.Reason == "":
-			continue
-		case left[name] && hasSession[name] && phase.ServedByConsul():
-			m.Reason = "it cannot be left behind while it has a session, whose client would not learn that its locks have moved"
-		case left[name]:
-			continue
+		if m.Reason != "" {
+			m.Node = names[name].Node
+			all = append(all, m)
 		}
-		m.Node = names[name].Node
-		all = append(all, m)
 	}
 	return all
 }
 
 // unprepared returns why a machine cannot switch to Holdfast. agent and node are nil unless they are alive.
-func unprepared(agent, node *migrateproto.Agent, hasSession bool) Machine {
+func unprepared(agent, node *migrateproto.Agent, hasSession, compareHealth bool) Machine {
 	switch {
 	case agent == nil, agent.Server && len(agent.Healthy) == 0 && !hasSession:
 		return Machine{}
@@ -98,6 +90,8 @@ func unprepared(agent, node *migrateproto.Agent, hasSession bool) Machine {
 		return Machine{Reason: node.Problem, lagging: true}
 	case node.ServedBy != migrateproto.Consul:
 		return Machine{Reason: "its client node has not adopted the agent's state: check consul_agent and the node's log", lagging: true}
+	case !compareHealth:
+		return Machine{}
 	}
 	ids := maps.Clone(node.Healthy)
 	if ids == nil {
@@ -112,7 +106,8 @@ func unprepared(agent, node *migrateproto.Agent, hasSession bool) Machine {
 	return Machine{}
 }
 
-// unfitToReturn is like unprepared, for the way back. A node that has missed the switch would write to Consul during the copy.
+// unfitToReturn is like unprepared, for the way back. A node that has missed the switch, and the clients that bypass one,
+// would use Consul during the copy.
 func unfitToReturn(agent, node *migrateproto.Agent) Machine {
 	switch {
 	case agent != nil && agent.Server, agent == nil && node.Server:
@@ -121,6 +116,8 @@ func unfitToReturn(agent, node *migrateproto.Agent) Machine {
 		return Machine{Reason: "no agent of Consul with its name is alive"}
 	case node == nil:
 		return Machine{Reason: "no client node with its name is alive"}
+	case node.Problem != "":
+		return Machine{Reason: node.Problem, lagging: true}
 	case node.ServedBy != migrateproto.Holdfast:
 		return Machine{Reason: "its client node has not reported the switch, or still waits for Consul to answer a write: if this lasts, check consul_agent and the node's log", lagging: true}
 	}

@@ -29,10 +29,9 @@ func TestRemaining(t *testing.T) {
 		name   string
 		back   bool
 		survey survey
-		leave  []string
 		want   string
 	}{
-		{name: "prepared", survey: survey{agents{agent}, prepared, session}},
+		{name: "prepared", survey: survey{consul: agents{agent}, holdfast: prepared, sessions: session}},
 		{name: "no node", survey: survey{consul: agents{agent}}, want: "no client node"},
 		{name: "dead node", survey: survey{consul: agents{agent}, holdfast: node(func(n *migrateproto.Agent) { n.Alive = false })}, want: "no client node"},
 		{name: "dead agent", survey: survey{consul: agents{{Node: "web-1"}}}},
@@ -41,12 +40,14 @@ func TestRemaining(t *testing.T) {
 		{name: "problem", survey: survey{consul: agents{agent}, holdfast: node(func(n *migrateproto.Agent) { n.Problem = "bypassed" })}, want: "bypassed"},
 		{name: "missing service", survey: survey{consul: agents{agent}, holdfast: node(func(n *migrateproto.Agent) { n.Healthy = nil })}, want: `"web"`},
 		{name: "maintenance only in Consul", survey: survey{consul: agents{{Node: "web-1", Alive: true, Healthy: map[string]bool{"web": false}}}, holdfast: prepared}, want: `"web"`},
-		{name: "left behind", survey: survey{consul: agents{agent}}, leave: []string{"WEB-1"}},
-		{name: "left behind with a session", survey: survey{consul: agents{agent}, sessions: session}, leave: []string{"web-1"}, want: "cannot be left behind"},
+		{name: "fenced", survey: survey{consul: agents{{Node: "web-1", Alive: true}}, holdfast: prepared, gossipOnly: true}},
 		{name: "server", survey: survey{consul: agents{server}}},
 		{name: "server with a session", survey: survey{consul: agents{server}, sessions: session}, want: "server of Consul"},
 		{name: "server with a stand-in", survey: survey{consul: agents{server}, sessions: []api.Session{{Node: "web-1", Name: "holdfast stand-in for 1"}}}},
-		{name: "back", back: true, survey: survey{agents{agent}, switched, session}},
+		{name: "back", back: true, survey: survey{consul: agents{agent}, holdfast: switched, sessions: session}},
+		{name: "back without the redirect", back: true, want: "bypassed", survey: survey{consul: agents{agent}, holdfast: node(func(n *migrateproto.Agent) {
+			n.ServedBy, n.Problem = migrateproto.Holdfast, "bypassed"
+		})}},
 		{name: "back after a missed switch", back: true, survey: survey{consul: agents{agent}, holdfast: prepared}, want: "has not reported"},
 		{name: "back without an agent", back: true, survey: survey{holdfast: switched}, want: "no agent"},
 		{name: "back without a node", back: true, survey: survey{consul: agents{agent}}, want: "no client node"},
@@ -58,7 +59,7 @@ func TestRemaining(t *testing.T) {
 			if tc.back {
 				phase = migrateproto.Switched
 			}
-			got := tc.survey.remaining(phase, tc.leave)
+			got := tc.survey.remaining(phase)
 			if tc.want == "" && len(got) != 0 || tc.want != "" && (len(got) != 1 || !strings.Contains(got[0].Reason, tc.want)) {
 				t.Errorf("got %+v, want a reason with %q", got, tc.want)
 			}

@@ -36,17 +36,9 @@ type Cluster struct {
 	Info migrate.Info
 }
 
-// Options configure a Mover.
-type Options struct {
-	// Copy configures the copy. Its Progress must be set.
-	Copy migrate.Options
-	// LeaveBehind names the machines that need not be ready.
-	LeaveBehind []string
-}
-
 // A Mover runs one command of a move. One goroutine uses it.
 type Mover struct {
-	Options
+	options  migrate.Options // of the copy
 	holdfast Cluster
 	consul   *Cluster // nil if the operator has named none
 	keeper   migrate.Keeper
@@ -54,6 +46,7 @@ type Mover struct {
 
 	move      migrateproto.Move // as this process last saw it
 	copy      *migrate.Copy     // nil until the clusters are compared
+	sealed    bool              // a server of Consul refused reads when the fence was last inspected
 	back      bool              // this process switches back
 	canceling bool              // this process ends a switch, and copies nothing
 	pause     time.Duration     // of this process's switch
@@ -63,9 +56,9 @@ func refusal(why, next string) error {
 	return &problem.Cause{What: "the step was refused", Why: why, Next: next}
 }
 
-// New returns a Mover. consul may be nil for Status and Finalize.
-func New(ctx context.Context, holdfast Cluster, consul *Cluster, o *Options) (*Mover, error) {
-	m := &Mover{Options: *o, holdfast: holdfast, consul: consul, move: holdfast.Info.Move}
+// New returns a Mover. consul may be nil for Status and Finalize. o.Progress must be set.
+func New(ctx context.Context, holdfast Cluster, consul *Cluster, o *migrate.Options) (*Mover, error) {
+	m := &Mover{options: *o, holdfast: holdfast, consul: consul, move: holdfast.Info.Move}
 	var isHoldfast, isConsul bool
 	m.keeper, isHoldfast = migrate.KeeperOf(holdfast.Target)
 	if level := holdfast.Info.Level; !isHoldfast || level < formatlevel.Floor {
@@ -106,7 +99,7 @@ func Persist(ctx context.Context, progress func(string, ...any), step func(conte
 }
 
 func (m *Mover) persist(ctx context.Context, step func(context.Context) error) error {
-	return Persist(ctx, m.Copy.Progress, step)
+	return Persist(ctx, m.options.Progress, step)
 }
 
 // step changes the phase. The caller sets the fields of s other than Revision and Consent.
@@ -143,7 +136,7 @@ func (m *Mover) stepAfter(ctx context.Context, s *migrateproto.Step, before func
 		return err
 	})
 	if err == nil && from != s.To {
-		m.Copy.Progress("The phase is now %s", s.To)
+		m.options.Progress("The phase is now %s", s.To)
 	}
 	return err
 }
@@ -162,10 +155,9 @@ func (m *Mover) consent() migrateproto.Consent {
 	if m.canceling {
 		return m.move.Consent
 	}
-	o := &m.Copy
+	o := &m.options
 	return migrateproto.Consent{
-		SkipUnsupported: o.SkipUnsupported, AllowWiderAccess: o.AllowWiderAccess, Overwrite: o.Overwrite, Prune: o.Prune,
-		LeaveBehind: strings.Join(m.LeaveBehind, ","), Back: m.back,
+		SkipUnsupported: o.SkipUnsupported, AllowWiderAccess: o.AllowWiderAccess, Overwrite: o.Overwrite, Prune: o.Prune, Back: m.back,
 	}
 }
 
@@ -175,21 +167,27 @@ func (m *Mover) fence(ctx context.Context, call func(context.Context) (migrate.F
 		fence, err = call(ctx)
 		return err
 	})
+	m.sealed = fence.AnySealed()
 	return fence, err
 }
 
 // survey reads the machines from both clusters.
-func (m *Mover) survey(ctx context.Context) (*survey, error) {
-	agents, err := m.fleet.Agents(ctx)
-	if err != nil {
-		return nil, err
-	}
-	sessions, err := m.fleet.Sessions(ctx)
-	if err != nil {
-		return nil, err
-	}
+func (m *Mover) survey(ctx context.Context, phase migrateproto.Phase) (*survey, error) {
 	tables, err := m.holdfast.Tables(ctx)
-	return &survey{consul: agents, holdfast: tables.Agents, sessions: sessions}, err
+	if err != nil {
+		return nil, err
+	}
+	s := &survey{holdfast: tables.Agents, gossipOnly: m.sealed || !phase.ServedByConsul()}
+	if s.gossipOnly {
+		s.consul, err = m.fleet.Members(ctx)
+		return s, err
+	}
+	s.consul, err = m.fleet.Agents(ctx)
+	if err != nil {
+		return nil, err
+	}
+	s.sessions, err = m.fleet.Sessions(ctx)
+	return s, err
 }
 
 // awaitFleet returns an error unless all machines are ready for the next switch, or become so soon. It calls between between two
@@ -199,25 +197,25 @@ func (m *Mover) awaitFleet(ctx context.Context, between func(context.Context) er
 	for start := time.Now(); ; {
 		var s *survey
 		err := m.persist(ctx, func(ctx context.Context) (err error) {
-			s, err = m.survey(ctx)
+			s, err = m.survey(ctx, m.move.Phase)
 			return err
 		})
 		if err != nil {
 			return err
 		}
-		now := s.remaining(m.move.Phase, m.LeaveBehind)
+		now := s.remaining(m.move.Phase)
 		lasting := now
 		if remaining != nil {
 			lasting = persisting(remaining, now)
 		} else if len(now) > 0 && mayPass(now) {
-			m.Copy.Progress("Waiting for machine %s: %s", now[0].Node, now[0].Reason)
+			m.options.Progress("Waiting for machine %s: %s", now[0].Node, now[0].Reason)
 		}
 		if len(lasting) == 0 {
 			return nil
 		}
 		if !mayPass(lasting) || time.Since(start) > fleetPatience {
 			why := fmt.Sprintf("machines are not ready (%d), such as %s: %s", len(lasting), lasting[0].Node, lasting[0].Reason)
-			return refusal(why, "Correct that, or name them in -leave-behind.")
+			return refusal(why, "Correct that. To leave a machine behind, stop both its agent and its client node.")
 		}
 		remaining = now
 		if err := between(ctx); err != nil {
@@ -236,11 +234,11 @@ func (m *Mover) awaitReports(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, reportPatience)
 	defer cancel()
 	for retry.Sleep(ctx, retryDelay) {
-		found, err := m.survey(ctx)
+		found, err := m.survey(ctx, m.move.Phase)
 		if err != nil {
 			return // the status tries again, and shows the error
 		}
-		remaining := found.remaining(m.move.Phase, m.LeaveBehind)
+		remaining := found.remaining(m.move.Phase)
 		if len(remaining) == 0 || !mayPass(remaining) {
 			return
 		}
@@ -291,14 +289,15 @@ func (m *Mover) describeConsul(ctx context.Context, s *Status) (fenceState, erro
 	if err != nil {
 		return fenceState{}, err
 	}
-	found, err := m.survey(ctx)
+	m.sealed = fence.AnySealed()
+	found, err := m.survey(ctx, s.Phase)
 	if err != nil {
 		return stateOf(fence), err
 	}
-	s.Fenced, s.Machines, s.Remaining = fence.Complete(), found.machines(), found.remaining(s.Phase, m.LeaveBehind)
+	s.Fenced, s.Machines, s.Remaining = fence.Complete(), found.machines(), found.remaining(s.Phase)
 	agents := alive(found.consul)
 	s.Prepared = s.Machines
-	for _, machine := range found.remaining(s.Phase, nil) {
+	for _, machine := range s.Remaining {
 		if agent := agents[strings.ToLower(machine.Node)]; agent != nil && !agent.Server {
 			s.Prepared--
 		}
@@ -317,6 +316,28 @@ func (m *Mover) Finalize(ctx context.Context) error {
 		return err
 	}
 	return m.step(ctx, &migrateproto.Step{To: migrateproto.Finalized})
+}
+
+// Withdraw precedes the abort of a move. It returns an error if a server of Consul has the fence in its files, which would stop
+// Consul at some later reload or restart. unchecked names the servers for which that is unknown.
+func (m *Mover) Withdraw(ctx context.Context) (unchecked []string, _ error) {
+	if err := m.require(migrateproto.Preparing); err != nil {
+		return nil, err
+	}
+	// The step stops a switch that another process has begun, which could otherwise fence Consul after the check.
+	m.canceling = true
+	if err := m.step(ctx, &migrateproto.Step{To: migrateproto.Preparing}); err != nil {
+		return nil, err
+	}
+	m.options.Progress("Reloading the servers of Consul, to check that none has the fence in its files")
+	fence, err := m.fence(ctx, func(ctx context.Context) (fence migrate.Fence, err error) {
+		fence, unchecked, err = m.fleet.Uncover(ctx)
+		return fence, err
+	})
+	if err == nil && fence.Remains() != "" {
+		err = fenceRefusal(fence, "the fence is still in Consul's files: after a reload, "+fence.Remains(), removeFence)
+	}
+	return unchecked, err
 }
 
 // require returns an error unless the move is in one of the phases.

@@ -9,7 +9,6 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
-	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/shell"
 )
 
 // Status says where a move stands.
@@ -57,16 +56,14 @@ func withConsent(command string, c *migrateproto.Consent) string {
 			command += " -" + flag.name
 		}
 	}
-	if c.LeaveBehind != "" {
-		command += " -leave-behind " + shell.Word(c.LeaveBehind)
-	}
 	return command
 }
 
 // The steps that only the operator can take.
 const (
-	addFence    = "Add " + migrate.FenceConfig + " to the configuration of each server of Consul, without a reload."
+	addFence    = "Add " + migrate.MoveFence + " to the configuration of each server of Consul, without a reload."
 	removeFence = "Remove the fence from the configuration of each server of Consul, without a reload."
+	fenceAgain  = "Add " + migrate.MoveFence + " to each server of Consul, and reload them: a client that reaches Consul directly gets old data."
 	allowReload = "Correct the configuration of each server that refuses the reload, or use a token with agent write."
 	startServer = "Start the servers of Consul that do not respond, or remove them from their cluster."
 )
@@ -84,6 +81,8 @@ func fenceRefusal(fence migrate.Fence, why, step string) error {
 type fenceState struct {
 	// closed and open count the servers that refuse and accept writes, and unknown the others.
 	closed, open, unknown int
+	// readable counts those in closed that answer reads.
+	readable int
 }
 
 func stateOf(fence migrate.Fence) (f fenceState) {
@@ -97,6 +96,7 @@ func stateOf(fence migrate.Fence) (f fenceState) {
 			f.open++
 		}
 	}
+	f.readable = len(fence.Unsealed())
 	return f
 }
 
@@ -109,7 +109,7 @@ func advise(phase migrateproto.Phase, ready bool, fence fenceState) advice {
 	switch {
 	case fence.unknown > 0:
 		beforeSwitch = startServer + " " + addFence
-	case fence.open > 0 || fence.closed == 0:
+	case fence.open > 0 || fence.closed == 0 || fence.readable > 0:
 		beforeSwitch = addFence
 	}
 	switch phase {
@@ -131,8 +131,8 @@ func advise(phase migrateproto.Phase, ready bool, fence fenceState) advice {
 		}
 		return advice{beforeSwitch, switchCommand, backCommand}
 	case migrateproto.Switched:
-		if fence.open > 0 {
-			return advice{"Fence Consul again and reload its servers: a client that reaches it directly can acquire a lock a second time.", finalizeCommand, backCommand}
+		if fence.open > 0 || fence.readable > 0 {
+			return advice{fenceAgain, finalizeCommand, backCommand}
 		}
 		return advice{"Verify your applications. There is no way back afterwards.", finalizeCommand, backCommand}
 	case migrateproto.Returning:

@@ -48,10 +48,10 @@ func TestAdvice(t *testing.T) {
 
 func TestTheNextCommandHasTheConsent(t *testing.T) {
 	t.Parallel()
-	consent := &migrateproto.Consent{Back: true, SkipUnsupported: true, LeaveBehind: "a,it's $x"}
+	consent := &migrateproto.Consent{Back: true, SkipUnsupported: true}
 	for command, want := range map[string]string{
-		backCommand:     `holdfast migrate -switch -reverse -skip-unsupported -leave-behind 'a,it'\''s $x'`,
-		switchCommand:   `holdfast migrate -switch -leave-behind 'a,it'\''s $x'`,
+		backCommand:     `holdfast migrate -switch -reverse -skip-unsupported`,
+		switchCommand:   `holdfast migrate -switch`,
 		finalizeCommand: finalizeCommand,
 		"":              "",
 	} {

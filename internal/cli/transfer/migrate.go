@@ -15,7 +15,10 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/move"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -29,11 +32,15 @@ A move has no outage. -prepare copies the data, and keeps Holdfast closed while 
 in front of each agent of Consul. -switch reloads Consul's servers to apply their fence, copies the
 last changes and the sessions, and opens Holdfast. Each step prints the next one.
 
-  $ holdfast migrate -consul-addr 10.0.0.9:8500 -secrets readable -dry-run
+  $ holdfast migrate -consul-addr 10.0.0.9:8500 -secrets readable -prepare -dry-run
   $ holdfast migrate -consul-addr 10.0.0.9:8500 -secrets readable -prepare
   $ holdfast migrate -consul-addr 10.0.0.9:8500 -switch
   $ holdfast migrate -consul-addr 10.0.0.9:8500 -switch -reverse
   $ holdfast migrate -finalize
+
+The fence of a move is this configuration on each server of Consul:
+
+  ` + migrate.MoveFence + `
 
 Without these flags, the command copies neither sessions nor the services of agents, and opens Holdfast
 once the clusters are equal. Stop all writers and fence Consul first or, with -follow, before the
@@ -42,9 +49,7 @@ cutover. It is refused while a lock is held or Consul accepts writes.
   $ holdfast migrate -consul-addr 10.0.0.9:8500 -secrets readable -follow
   $ holdfast migrate -consul-addr 10.0.0.9:8500 -reverse -overwrite -prune
 
-The fence is this configuration on each server of Consul:
-
-  ` + migrate.FenceConfig + `
+The fence of such a migration omits read_rate.
 
 A target that would grant more access than the source is refused. The way back deletes only what
 Holdfast received from Consul and no longer has. A dry run names each deletion.
@@ -167,6 +172,9 @@ func (o *migrateOptions) run(ctx context.Context, args []string) error {
 	case o.json:
 		return cmp.Or(command.PrintJSON(o.Env.Stdout, report), err)
 	}
+	if o.DryRun && from.Product == migrate.Consul {
+		defer fmt.Fprintln(o.Env.Stderr, o.Env.Hint("This is the plan of a migration with an outage. Add -prepare for that of a move, which also copies sessions, locks and services."))
+	}
 	return cmp.Or(printReport(o.Env.Stdout, report), err)
 }
 
@@ -238,7 +246,8 @@ func (o *migrateOptions) confirm() error {
 	}
 	var effects []string
 	if o.abort {
-		effects = append(effects, "This deletes everything that the incomplete migration has created in Holdfast.")
+		effects = append(effects, "This deletes everything that the incomplete migration has created in Holdfast. "+
+			"During a move, it first reloads the servers of Consul one by one, and changes their leader.")
 	}
 	if o.Overwrite {
 		effects = append(effects, "This replaces the keys and objects in "+target+" that differ from the source. -dry-run counts them.")
@@ -253,10 +262,19 @@ func (o *migrateOptions) confirm() error {
 }
 
 func (o *migrateOptions) runAbort(ctx context.Context, target migrate.Target, info migrate.Info) error {
+	var unchecked []string
+	if info.Move.Phase == migrateproto.Preparing {
+		var err error
+		unchecked, err = o.withdraw(ctx, move.Cluster{Target: target, Info: info})
+		if err != nil {
+			return err
+		}
+	}
 	done, err := migrate.Abort(ctx, target, info)
 	if err != nil {
 		return err
 	}
+	done.Unchecked = unchecked
 	if done.Keys > 0 {
 		fmt.Fprintln(o.Env.Stderr, o.Env.Hint("If the history of keys is enabled, it keeps the deleted values. To erase them, run holdfast kv purge-history -recurse PREFIX."))
 	}
@@ -266,6 +284,9 @@ func (o *migrateOptions) runAbort(ctx context.Context, target migrate.Target, in
 	fmt.Fprintf(o.Env.Stdout, "Deleted %d keys and %d other objects. The cluster accepts clients again.\n", done.Keys, done.Objects)
 	if len(done.KeptTokens) > 0 {
 		fmt.Fprintf(o.Env.Stdout, "Copied management tokens remain: %s\n", strings.Join(done.KeptTokens, ", "))
+	}
+	if len(unchecked) > 0 {
+		printable.Fprintf(o.Env.Stdout, "These servers of Consul could not be checked: %s. If you have added it, remove the fence from their files, or their next reload stops Consul.\n", strings.Join(unchecked, ", "))
 	}
 	return nil
 }

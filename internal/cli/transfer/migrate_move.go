@@ -10,7 +10,6 @@ import (
 	"flag"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/move"
@@ -22,7 +21,6 @@ import (
 // moveFlags select the steps of a move.
 type moveFlags struct {
 	prepare, switchOver, finalize, status bool
-	leaveBehind                           string
 }
 
 func (f *moveFlags) define(flags *flag.FlagSet) {
@@ -30,7 +28,6 @@ func (f *moveFlags) define(flags *flag.FlagSet) {
 	flags.BoolVar(&f.switchOver, "switch", false, "switch the prepared fleet to Holdfast or, with -reverse, back to Consul")
 	flags.BoolVar(&f.finalize, "finalize", false, "end a move that has switched; there is no way back afterwards")
 	flags.BoolVar(&f.status, "status", false, "print the phase of the move, the machines that remain, the expected pause and the next command")
-	flags.StringVar(&f.leaveBehind, "leave-behind", "", "switch although these comma-separated `nodes` are not ready; their services disappear, and their writes fail or are lost")
 }
 
 // steps counts the selected steps.
@@ -45,13 +42,13 @@ func (f *moveFlags) steps() (n int) {
 
 func (o *migrateOptions) validateMove() error {
 	switch steps := o.move.steps(); {
-	case steps == 0 && o.move.leaveBehind != "":
-		return command.Usage("-leave-behind requires -switch, -prepare or -status")
 	case steps == 0:
 	case steps > 1:
 		return command.Usage("use only one of -prepare, -switch, -finalize and -status")
-	case o.DryRun || o.follow || o.abort || o.AllowUnfenced || o.AllowHeldLocks:
-		return command.Usage("-prepare, -switch, -finalize and -status cannot be combined with -dry-run, -follow, -abort, -allow-unfenced or -allow-held-locks")
+	case o.DryRun && !o.move.prepare:
+		return command.Usage("-switch, -finalize and -status cannot be combined with -dry-run")
+	case o.follow || o.abort || o.AllowUnfenced || o.AllowHeldLocks:
+		return command.Usage("-prepare, -switch, -finalize and -status cannot be combined with -follow, -abort, -allow-unfenced or -allow-held-locks")
 	case o.reverse && !o.move.switchOver:
 		return command.Usage("to switch back, use -switch -reverse")
 	case o.Secrets != "" && (o.reverse || o.move.status || o.move.finalize):
@@ -77,14 +74,12 @@ func (o *migrateOptions) runMove(ctx context.Context) error {
 	defer done()
 	consul, done, unreachable := o.connectConsul(ctx)
 	defer done()
-	options := move.Options{LeaveBehind: strings.FieldsFunc(o.move.leaveBehind, func(r rune) bool { return r == ',' || r == ' ' })}
 	if o.move.prepare && consul != nil {
 		if err := o.chooseSecrets(ctx, &consul.Info, &holdfast.Info); err != nil {
 			return err
 		}
 	}
-	options.Copy = o.Options
-	mover, err := move.New(ctx, holdfast, consul, &options)
+	mover, err := move.New(ctx, holdfast, consul, &o.Options)
 	if err != nil {
 		return err
 	}
@@ -141,6 +136,8 @@ func (o *migrateOptions) takeStep(ctx context.Context, mover *move.Mover, now *m
 	switch {
 	case o.move.status:
 		return nil
+	case o.DryRun:
+		return step(ctx)
 	case o.move.finalize:
 		step, effects = mover.Finalize, []string{"This ends the move. The fleet cannot switch back to Consul afterwards."}
 	case o.reverse:
@@ -162,11 +159,28 @@ func (o *migrateOptions) takeStep(ctx context.Context, mover *move.Mover, now *m
 	return step(ctx)
 }
 
+// withdraw checks Consul's servers before the abort of a move, and returns the names of those that it could not check. The move
+// can be aborted without Consul, which may be gone.
+func (o *migrateOptions) withdraw(ctx context.Context, holdfast move.Cluster) (unchecked []string, _ error) {
+	o.Progress = printableProgress(o.Env)
+	consul, done, unreachable := o.connectConsul(ctx)
+	defer done()
+	if unreachable != nil {
+		o.Progress("The servers of Consul are not checked for the fence: %v", unreachable)
+		return []string{"all"}, ctx.Err()
+	}
+	mover, err := move.New(ctx, holdfast, consul, &o.Options)
+	if err != nil {
+		return nil, err
+	}
+	return mover.Withdraw(ctx)
+}
+
 // phaseTexts say which cluster serves.
 var phaseTexts = map[migrateproto.Phase]string{
 	migrateproto.NoMove:    "none (no move has started)",
 	migrateproto.Preparing: "preparing (Consul serves)",
-	migrateproto.Switching: "switching (Consul serves reads, and writes may be waiting)",
+	migrateproto.Switching: "switching (Holdfast serves DNS, and other requests may be waiting)",
 	migrateproto.Switched:  "switched (Holdfast serves)",
 	migrateproto.Returning: "returning (Holdfast serves reads, and writes are waiting)",
 	migrateproto.Finalized: "finalized (Holdfast serves)",
@@ -174,8 +188,11 @@ var phaseTexts = map[migrateproto.Phase]string{
 
 func printMove(out io.Writer, s *move.Status, succeeded bool) error {
 	if s.Report != nil {
-		if err := printFindings(out, s.Report, succeeded); err != nil {
+		if err := printFindings(out, s.Report, succeeded && !s.Report.DryRun); err != nil {
 			return err
+		}
+		if s.Report.DryRun {
+			fmt.Fprintln(out, "\n"+dryRunText)
 		}
 		fmt.Fprintln(out)
 	}

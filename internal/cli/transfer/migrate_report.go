@@ -16,6 +16,8 @@ import (
 // maxListed is how many items of one list are printed as text.
 const maxListed = 50
 
+const dryRunText = "This was a dry run: nothing was written."
+
 // printableProgress is Env.Progress for lines that contain the names of keys and objects.
 func printableProgress(env *command.Env) func(string, ...any) {
 	progress := env.Progress()
@@ -43,7 +45,7 @@ func printReport(out io.Writer, r *migrate.Report) error {
 	}
 	switch notCopied, onlyInTarget := r.Differences(); {
 	case r.DryRun:
-		fmt.Fprintln(out, "\nThis was a dry run: nothing was written.")
+		fmt.Fprintln(out, "\n"+dryRunText)
 	case r.Complete && !r.Equal:
 		fmt.Fprintf(out, "\nThe migration is complete, and the final comparison took %.1f s. The clusters differ: %d not copied, %d only in the target.\n", r.CutoverSeconds, notCopied, onlyInTarget)
 	case r.Complete:
@@ -72,6 +74,7 @@ func printRemarks(out io.Writer, r *migrate.Report, succeeded bool) {
 	printList(out, "Wider access in the target", r.WiderAccess, func(w migrate.Widening) string { return fmt.Sprintf("%s: %s. %s", w.Cause, w.Effect, w.Fix) })
 	printList(out, "Cannot be copied", r.Unsupported, item)
 	printList(out, "Conflicts with the target", r.Conflicts, item)
+	printList(out, "Also copied", r.Moved, text)
 	printList(out, "Not copied", r.NotCopied, text)
 	printList(out, "Locks", r.Locks, func(l migrate.Lock) string {
 		effect := "copied without the lock"

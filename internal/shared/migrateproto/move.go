@@ -39,7 +39,7 @@ const (
 	NoMove Phase = ""
 	// Preparing means that Consul serves, and Holdfast is closed.
 	Preparing Phase = "preparing"
-	// Switching is like Preparing, but Consul may be fenced, and nodes hold writes.
+	// Switching is like Preparing, but Consul may be fenced, and nodes hold writes. Holdfast serves its catalog, for DNS.
 	Switching Phase = "switching"
 	// Switched means that Holdfast serves, and Consul is fenced.
 	Switched Phase = "switched"
@@ -96,14 +96,12 @@ type Move struct {
 
 // Consent is what the operator has accepted with the flags of a step.
 type Consent struct {
-	// Back is the direction of the step. Only LeaveBehind also applies to the other, which copies other data.
+	// Back is the direction of the step. The consent does not apply to the other, which copies other data.
 	Back             bool `json:"back,omitempty"`
 	SkipUnsupported  bool `json:"skip_unsupported,omitempty"`
 	AllowWiderAccess bool `json:"allow_wider_access,omitempty"`
 	Overwrite        bool `json:"overwrite,omitempty"`
 	Prune            bool `json:"prune,omitempty"`
-	// LeaveBehind has the names of nodes, separated by commas.
-	LeaveBehind string `json:"leave_behind,omitempty"`
 }
 
 // Step changes the phase of a move. It is refused unless the move still has the Revision.
@@ -124,8 +122,8 @@ type Step struct {
 // A client node in front of an agent reports to holdfast migrate in these keys of its node's metadata.
 const (
 	// MetaServedBy is Consul or Holdfast: the one that owns the machine's services and receives its writes. A node omits the key
-	// until it has adopted the agent's state once, after a switch while a client waits for the agent to answer a write, and after
-	// the move is finalized.
+	// until it has adopted the agent's state once, after a switch while the agent has yet to answer a write, and after the move is
+	// finalized.
 	MetaServedBy = "holdfast-move-served-by"
 	// MetaProblem says why the machine is not ready for the switch, in at most 512 bytes. It is absent if the machine is ready.
 	MetaProblem = "holdfast-move-problem"
@@ -139,6 +137,10 @@ const (
 	Consul   Cluster = "consul"
 	Holdfast Cluster = "holdfast"
 )
+
+// OwnParameter is a query parameter of every request that holdfast migrate sends to Consul, which ignores it. It tells them from
+// those of applications in Consul's log.
+const OwnParameter = "holdfast-migrate"
 
 // IsFenceRefusal reports whether a response of Consul shows that its servers' rate limit refused the request. Consul has then
 // not executed it.

@@ -23,7 +23,8 @@ type Receipt struct {
 	Index uint64 `json:"index"`
 	// ACLs reports whether the source's ACL objects were part of the migration.
 	ACLs bool `json:"acls"`
-	// Skipped is the concatenation of the sorted fingerprints of the keys and objects that were not copied.
+	// Skipped is the concatenation of the sorted fingerprints of the keys and objects that were not copied. After the switch
+	// of a move, it also has the LockRef of each locked key.
 	Skipped []byte `json:"skipped,omitempty"`
 }
 
@@ -36,6 +37,15 @@ const (
 
 // KeyRef returns the reference by which a receipt knows a key.
 func KeyRef(name string) Ref { return Ref{Kind: KindKey, ID: name} }
+
+// LockRef returns the reference by which a receipt knows that a key was locked.
+func LockRef(name string) Ref { return Ref{Kind: "lock", ID: name} }
+
+// MaxLocks is how many locks a receipt lists.
+const MaxLocks = 10_000
+
+// WasLocked reports whether a session held a key at the switch. The end of that session changes the key in a fenced Consul.
+func (r *Receipt) WasLocked(name string) bool { return r.Skips(LockRef(name)) }
 
 func fingerprint(r Ref) []byte {
 	if r.Kind != KindKey {
