@@ -18,7 +18,7 @@ import (
 // applications are everything that runs on the five clients of TestMove.
 type applications struct {
 	f       *fleet
-	writers writers
+	judge   *judge
 	vault   *vault
 	patroni *patroni
 	nomad   *nomad
@@ -50,7 +50,8 @@ func (f *fleet) startApplications() *applications {
 	a.vault = f.startVault([2]*machine{c[0], c[1]})
 	a.patroni = f.startPatroni([2]*machine{c[2], c[3]})
 	a.lock = f.startCommandLock("cron", c[3], c[0])
-	a.writers = append(f.startWriters(), f.startWriter("https", c[1].endpoint("https://127.0.0.1:8501", f.tlsConfig()).with("X-Consul-Token", appToken)))
+	a.judge = f.startJudge()
+	a.judge.writers = append(a.judge.writers, f.startWriter("https", c[1].endpoint("https://127.0.0.1:8501", f.tlsConfig()).with("X-Consul-Token", appToken)))
 	a.services = map[string][]*machine{"web": c[:4], "worker": {c[2]}, "orders": {c[4]}, "vault": c[:2], "pg": c[2:4], "legacy": {c[1]}, "unchecked": {c[1]}}
 	for _, service := range []string{"web", "worker", "orders", "vault", "pg", "unchecked"} {
 		f.startResolvers(service, a.services[service]...)
@@ -62,7 +63,7 @@ func (f *fleet) startApplications() *applications {
 func (a *applications) verify(server *machine) {
 	a.f.t.Helper()
 	direct := a.f.direct(server)
-	a.writers.verify(direct)
+	a.judge.verify([]*machine{server})
 	greeting := "changed at " + now()
 	direct.must(http.MethodPut, "/v1/kv/"+greetingKey, greeting)
 	for _, m := range a.watchers {
@@ -74,7 +75,7 @@ func (a *applications) verify(server *machine) {
 	for service, instances := range a.services {
 		a.f.awaitAnswer(service, instances...)
 	}
-	a.f.t.Logf("%s all applications work with %s; the longest write took %s", now(), server.name, a.writers.takeLongest())
+	a.f.t.Logf("%s all applications work with %s; the longest write took %s", now(), server.name, a.judge.writers.takeLongest())
 }
 
 // lockKeys returns the keys of the applications' locks.

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -27,6 +28,8 @@ type endpoint struct {
 	url    string
 	header http.Header
 	client *http.Client
+	// unnoticed makes holdfast migrate take the requests for its own.
+	unnoticed bool
 }
 
 func (m *machine) endpoint(url string, config *tls.Config) *endpoint {
@@ -68,6 +71,9 @@ func (e *endpoint) call(ctx context.Context, method, path, body string) (string,
 		return "", err
 	}
 	req.Header = e.header.Clone()
+	if e.unnoticed {
+		req.URL.RawQuery = strings.TrimPrefix(req.URL.RawQuery+"&"+migrateproto.OwnParameter, "&")
+	}
 	res, err := e.client.Do(req)
 	if err != nil {
 		return "", err
@@ -79,6 +85,9 @@ func (e *endpoint) call(ctx context.Context, method, path, body string) (string,
 	}
 	if res.StatusCode >= http.StatusMultipleChoices {
 		return "", &statusError{request: method + " " + path, status: res.StatusCode, body: string(text)}
+	}
+	if path == "/v1/snapshot" { // it is binary
+		return string(text), nil
 	}
 	return strings.TrimSpace(string(text)), nil
 }

@@ -15,7 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 )
 
-// An exclusion checks that at most one cluster accepts writes, by writing to every server directly.
+// An exclusion checks that at most one cluster accepts writes, by writing to every server directly. It also checks that Consul
+// answers no read, over HTTP or DNS, while Holdfast serves.
 //
 // Two accepted probes prove nothing by themselves, because a switch may lie between them. The test therefore announces where
 // the fleet is heading. Once that cluster has acknowledged a probe, the other one must refuse every probe that is sent later.
@@ -41,8 +42,9 @@ func (f *fleet) startExclusion() *exclusion {
 	e := &exclusion{f: f}
 	e.headFor(migrateproto.Consul)
 	for _, m := range f.consuls {
-		// The value is constant, because the way back could not finish while Consul's data keeps changing.
+		// The value is constant, because a way back cannot be abandoned once a client has changed Consul's data.
 		e.probe(migrateproto.Consul, m, func() string { return "constant" })
+		e.probeReads(m)
 	}
 	for _, m := range f.holdfasts {
 		e.probe(migrateproto.Holdfast, m, now)
@@ -73,6 +75,26 @@ func (e *exclusion) probe(cluster migrateproto.Cluster, server *machine, value f
 		during, sent := e.current(), time.Now()
 		_, err := api.call(ctx, http.MethodPut, "/v1/kv/probe/"+string(cluster), value())
 		e.judge(during, cluster, server, sent, err == nil)
+		return nil
+	})
+}
+
+// probeReads reads from a server of Consul while Holdfast serves. At any other time, its DNS queries would prevent a switch.
+func (e *exclusion) probeReads(server *machine) {
+	api := e.f.direct(server)
+	e.f.repeat("the reads of "+server.name, 200*time.Millisecond, func(ctx context.Context) error {
+		e.mu.Lock()
+		during := e.mu.leg
+		switched := during.to == migrateproto.Holdfast && !during.arrived.IsZero()
+		e.mu.Unlock()
+		if !switched {
+			return nil
+		}
+		_, httpErr := api.call(ctx, http.MethodGet, "/v1/catalog/nodes?stale", "")
+		_, dnsErr := server.resolve(ctx, "consul")
+		if (httpErr == nil || dnsErr == nil) && e.current() == during {
+			e.f.t.Errorf("%s %s answers while Holdfast serves: HTTP: %v, DNS: %v", now(), server.name, httpErr, dnsErr)
+		}
 		return nil
 	})
 }

@@ -67,6 +67,7 @@ func newFleet(t testing.TB, clients int) *fleet {
 	f := &fleet{t: t, network: network, ca: testca.New(t, "Consul Agent CA"), journal: &journal{t: t}}
 	logs, hosts := t.ArtifactDir(), network.Hosts
 	t.Cleanup(func() { f.reportErrors(logs) })
+	t.Cleanup(f.journal.report)
 	add := func(role string, n int) (all []*machine) {
 		for i, host := range hosts[:n] {
 			all = append(all, newMachine(t, host, fmt.Sprint(role, i+1), logs, path))
@@ -81,6 +82,7 @@ func newFleet(t testing.TB, clients int) *fleet {
 
 	for _, m := range f.consuls {
 		f.configureServer(m)
+		m.write("/etc/consul.d/dns.hcl", fmt.Sprintf("ports { dns = 8600 }\nacl { tokens { dns = %q } }\n", dnsToken))
 		m.startConsul()
 	}
 	f.createToken("dns", dnsToken, dnsRules)
@@ -221,9 +223,11 @@ func (f *fleet) tlsConfig() *tls.Config {
 	return &tls.Config{RootCAs: roots}
 }
 
-// direct returns the API of a server with the management token. No fault of the network affects it.
+// direct returns the API of a server with the management token. No fault of the network affects it, and it prevents no switch.
 func (f *fleet) direct(server *machine) *endpoint {
-	return server.endpoint(fmt.Sprintf("https://%s:8501", server.Addr), f.tlsConfig()).with("X-Consul-Token", rootToken)
+	e := server.endpoint(fmt.Sprintf("https://%s:8501", server.Addr), f.tlsConfig()).with("X-Consul-Token", rootToken)
+	e.unnoticed = slices.Contains(f.consuls, server)
+	return e
 }
 
 // leader returns the leader of a cluster, once all its servers agree.

@@ -160,7 +160,9 @@ func (g *guide) prepareCommand() string { return g.step(`^holdfast migrate -prep
 
 func (g *guide) prepare() {
 	g.t.Helper()
-	g.operate(g.step(`^holdfast migrate -dry-run`))
+	if out := g.operate(g.step(`^holdfast migrate -dry-run`)); strings.Contains(out, "must create new ones") || strings.Contains(out, "must be registered") {
+		g.t.Error("the dry run says that sessions or services are not copied")
+	}
 	g.operate(g.prepareCommand())
 }
 

@@ -18,6 +18,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/consuldata"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
@@ -47,8 +48,7 @@ type fault func(migrate *harness.Process) (repair func())
 // A trial is a fleet whose move is interrupted.
 type trial struct {
 	*guide
-	writers   writers
-	exclusion *exclusion
+	judge *judge
 	// leases remain contended until the test ends. The first client holds the last one when a fault begins.
 	leases []*lease
 	runs   int
@@ -60,7 +60,7 @@ func newTrial(t *testing.T) *trial {
 	require(t)
 	f := newFleet(t, 3)
 	f.startAgents()
-	r := &trial{guide: f.openGuide(), writers: f.startWriters()}
+	r := &trial{guide: f.openGuide(), judge: f.startJudge()}
 	r.startServers()
 	for _, server := range slices.Concat(f.consuls, f.holdfasts) {
 		// Without a delay, migrate could pass a moment before it is stopped.
@@ -69,7 +69,7 @@ func newTrial(t *testing.T) *trial {
 	r.interrupt(r.prepareCommand(), whileStarting, killMigrate)
 	r.resume(migrateproto.Preparing)
 	r.prepareMachines()
-	r.exclusion = f.startExclusion()
+	r.judge.watchServers()
 	r.verify(f.consuls)
 	return r
 }
@@ -86,9 +86,10 @@ func TestInterrupted(t *testing.T) {
 		name string
 		run  func()
 	}{
+		{"kill migrate and revert", r.revertBoth},
+		{"revert after a write to Consul", r.revertTooLate}, // its client stays for the later trips
 		{"kill migrate", func() { r.everyPhase(killMigrate) }},
 		{"kill migrate before the fence", func() { r.thereAndBack(killMigrate, beforeFence, beforeLifting) }},
-		{"kill migrate and revert", r.revertBoth},
 		{"kill a client node", func() { r.everyPhase(r.killNode) }},
 		{"kill Consul's leader", func() { r.everyPhase(r.killConsulLeader) }},
 		{"kill Consul's leader before the fence", func() { r.thereAndBack(r.killConsulLeader, beforeFence, beforeLifting) }},
@@ -135,11 +136,13 @@ func (r *trial) thereAndBack(f fault, there, back moment) {
 func (r *trial) revertBoth() {
 	r.t.Helper()
 	r.interruptSwitch(afterFence, killMigrate)
-	eventually(r.t, func() error {
-		if sessions := r.direct(r.consuls[0]).await(http.MethodGet, "/v1/session/node/"+r.clients[0].name, ""); sessions != "[]" {
-			return fmt.Errorf("Consul still has the sessions %s", sessions)
+	eventually(r.t, func() error { // the fence refuses all other reads
+		saved := r.direct(r.consuls[0]).await(http.MethodGet, "/v1/snapshot", "")
+		contents, err := consuldata.ReadSnapshot(strings.NewReader(saved), func(*migrateproto.Key) error { return nil })
+		if err == nil && len(contents.Sessions) > 0 {
+			return fmt.Errorf("Consul still has the sessions %v", contents.Sessions)
 		}
-		return nil
+		return err
 	})
 	r.removeFence()
 	r.take(r.status().Revert)
@@ -152,6 +155,20 @@ func (r *trial) revertBoth() {
 	r.take(r.status().Revert)
 	r.expectPhase(migrateproto.Switched)
 	r.verify(r.holdfasts)
+	r.goBack()
+}
+
+// revertTooLate tries to abandon a way back after Consul has accepted writes, which Holdfast lacks.
+func (r *trial) revertTooLate() {
+	r.t.Helper()
+	unnoticed := r.judge.addUnnoticedWriter()
+	r.resume(migrateproto.Switched)
+	r.interruptReturn(afterLifting, killMigrate)
+	unnoticed.awaitProgress()
+	r.placeFence()
+	if _, err := r.operator.try(r.status().Revert); err == nil || !strings.Contains(err.Error(), "writes that Holdfast lacks") {
+		r.t.Fatalf("staying with Holdfast has ended with %v, want a refusal", err)
+	}
 	r.goBack()
 }
 
@@ -181,7 +198,7 @@ func (r *trial) switchWithout(peers []*machine, meanwhile func()) {
 		}
 		return func() {
 			r.resume(migrateproto.Switched)
-			r.writers[1:].verify(r.direct(r.holdfasts[0]))
+			r.judge.writers[1:].verify(r.direct(r.holdfasts[0]))
 			if r.leases[len(r.leases)-1].awaitHolder() == victim {
 				r.t.Errorf("%s has renewed its session while it was cut off", victim.name)
 			}
@@ -204,8 +221,7 @@ func (r *trial) finalizeWithFaults() {
 		repair := f(nil)
 		repair()
 		r.expectPhase(migrateproto.Finalized)
-		r.exclusion.awaitArrival()
-		r.writers.verify(r.direct(r.holdfasts[0]))
+		r.judge.verify(r.holdfasts)
 	}
 }
 
@@ -283,9 +299,9 @@ func (r *trial) start(command string) *harness.Process {
 	r.t.Helper()
 	switch {
 	case strings.Contains(command, "-reverse"):
-		r.exclusion.headFor(migrateproto.Consul)
+		r.judge.exclusion.headFor(migrateproto.Consul)
 	case strings.Contains(command, "-switch"):
-		r.exclusion.headFor(migrateproto.Holdfast)
+		r.judge.exclusion.headFor(migrateproto.Holdfast)
 	}
 	r.runs++
 	r.t.Logf("%s $ %s", now(), command)
@@ -373,7 +389,6 @@ func (r *trial) obey(before string) {
 // verify checks that only the cluster accepts writes, from all machines, and that it has lost none.
 func (r *trial) verify(cluster []*machine) {
 	r.t.Helper()
-	r.exclusion.awaitArrival()
-	r.writers.verify(r.direct(cluster[0]))
+	r.judge.verify(cluster)
 	r.expectRemaining()
 }

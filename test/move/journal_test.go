@@ -21,7 +21,54 @@ type journal struct {
 	mu struct {
 		sync.Mutex
 		entries []disruption
+		// steps has the stages that have ended, and current counts for the next.
+		steps   []tally
+		current tally
 	}
+}
+
+// A tally counts the requests of one stage. The writes are those of ordinary writers.
+type tally struct {
+	stage                             string
+	acknowledged, failed, dns, others int
+}
+
+func (j *journal) countWrite(err error) {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	if err == nil {
+		j.mu.current.acknowledged++
+	} else {
+		j.mu.current.failed++
+	}
+}
+
+// end ends a stage, and returns the summary of take.
+func (j *journal) end(stage string) string {
+	j.mu.Lock()
+	j.mu.current.stage = stage
+	for _, e := range j.mu.entries {
+		if strings.HasPrefix(e.source, "resolving") {
+			j.mu.current.dns++
+		} else if !strings.HasPrefix(e.source, "the writer") {
+			j.mu.current.others++
+		}
+	}
+	j.mu.steps = append(j.mu.steps, j.mu.current)
+	j.mu.current = tally{}
+	j.mu.Unlock()
+	return j.take()
+}
+
+// report logs the failed requests by step.
+func (j *journal) report() {
+	j.mu.Lock()
+	defer j.mu.Unlock()
+	table := fmt.Sprintf("\n%-40s %12s %13s %10s %14s", "step", "acknowledged", "failed writes", "wrong DNS", "other failures")
+	for _, s := range j.mu.steps {
+		table += fmt.Sprintf("\n%-40s %12d %13d %10d %14d", s.stage, s.acknowledged, s.failed, s.dns, s.others)
+	}
+	j.t.Log(table)
 }
 
 type disruption struct {
@@ -63,7 +110,7 @@ func (j *journal) take() string {
 // expectNone ends a stage that no application may notice.
 func (j *journal) expectNone(stage string) {
 	j.t.Helper()
-	if summary := j.take(); summary != "" {
+	if summary := j.end(stage); summary != "" {
 		j.t.Errorf("%s: %s", stage, summary)
 	}
 	j.t.Logf("%s %s: done", now(), stage)
@@ -72,13 +119,13 @@ func (j *journal) expectNone(stage string) {
 // tolerate ends a stage in which requests may fail and locks may change their holder.
 func (j *journal) tolerate(stage string) {
 	j.t.Helper()
-	j.t.Logf("%s %s: done. %s", now(), stage, j.take())
+	j.t.Logf("%s %s: done. %s", now(), stage, j.end(stage))
 }
 
 // expectSome is like tolerate, for a stage that cannot go unnoticed. It shows that the journal works.
 func (j *journal) expectSome(stage string) {
 	j.t.Helper()
-	summary := j.take()
+	summary := j.end(stage)
 	if summary == "" {
 		j.t.Errorf("%s: no application has noticed it", stage)
 	}

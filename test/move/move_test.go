@@ -22,6 +22,9 @@ func TestMove(t *testing.T) {
 	f := newFleet(t, 5)
 	a := f.startApplications()
 	consul, holdfast := f.consuls[0], f.holdfasts[0]
+	j := a.judge
+	balancer := j.startBalancer()
+	j.addUnnoticedWriter()
 	a.verify(consul)
 	holders := a.holders(consul)
 	f.journal.tolerate("starting the applications")
@@ -43,13 +46,15 @@ func TestMove(t *testing.T) {
 	g.expectRemaining()
 	f.journal.expectNone("returning one machine")
 
-	exclusion := f.startExclusion()
-	exclusion.awaitArrival()
+	j.watchServers()
+	g.expectRefusal(g.switchCommand(), balancer.machine.Addr.String())
+	balancer.usePreparedMachine()
+	f.journal.expectNone("moving the load balancer")
+
 	there := func(stage string) {
 		t.Helper()
-		exclusion.headFor(migrateproto.Holdfast)
+		j.exclusion.headFor(migrateproto.Holdfast)
 		g.switchOver()
-		exclusion.awaitArrival()
 		a.verify(holdfast)
 		a.outlastSessions(holdfast)
 		a.verify(holdfast)
@@ -68,10 +73,9 @@ func TestMove(t *testing.T) {
 	f.journal.expectNone("changing services on Holdfast")
 
 	held := len(a.lock.holders())
-	exclusion.headFor(migrateproto.Consul)
+	j.exclusion.headFor(migrateproto.Consul)
 	g.switchBack()
-	exclusion.awaitArrival()
-	a.writers.verify(f.direct(consul))
+	j.verify(f.consuls)
 	a.awaitLocks(consul)
 	a.lock.awaitHolders(held + 1)
 	a.verify(consul)
@@ -110,7 +114,7 @@ func TestRefusesToOutlastSession(t *testing.T) {
 	f.startAgents()
 	g := f.openGuide()
 	g.prepareAll()
-	writers := f.startWriters()
+	j := f.startJudge()
 	consul := f.direct(f.consuls[0])
 	created := consul.must(http.MethodPut, "/v1/session/create", `{"Name": "impatient", "Node": "client1", "TTL": "2s", "LockDelay": "1s"}`)
 	session := decode[struct{ ID string }](t, created).ID
@@ -128,6 +132,6 @@ func TestRefusesToOutlastSession(t *testing.T) {
 	if after := g.move(); after.Revision != before.Revision || g.status().Fenced {
 		t.Errorf("the refusal has fenced Consul, or changed the move from %+v to %+v", before, after)
 	}
-	writers.verify(consul)
+	j.verify(f.consuls)
 	f.journal.expectNone("the refusal")
 }

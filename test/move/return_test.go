@@ -14,14 +14,20 @@ import (
 )
 
 // TestImmediateReturn goes back while Consul's agents still retry writes that the fence has refused. None of them may be
-// acknowledged and then lost. The agents' backoff is random, so it takes many writers to show a node that reports the switch early.
+// acknowledged and then lost, or replace a later one after its client has timed out. The agents' backoff is random, so it takes
+// many writers to show a node that reports the switch early.
 func TestImmediateReturn(t *testing.T) {
 	// An agent stops retrying when it reaches the leader. Concurrent writes reorder its servers, so that some need many attempts.
 	const writersPerClient = 20
 	r := newTrial(t)
 	for _, m := range r.clients {
 		for i := range writersPerClient {
-			r.writers = append(r.writers, r.startWriter(fmt.Sprintf("%s-%d", m.name, i), m.local(appToken)))
+			name := fmt.Sprintf("%s-%d", m.name, i)
+			if i%2 == 0 {
+				r.judge.writers = append(r.judge.writers, r.startWriter(name, m.local(appToken)))
+			} else {
+				r.judge.writers = append(r.judge.writers, r.startStubbornWriter(name, m.local(appToken), time.Second))
+			}
 		}
 	}
 	r.placeFence()
@@ -29,6 +35,7 @@ func TestImmediateReturn(t *testing.T) {
 	r.removeFence()
 	r.take(r.backCommand())
 	r.verify(r.consuls)
+	r.journal.tolerate("the switch and the way back")
 }
 
 // outlastHold stalls migrate until the nodes send the writes that they have held to Consul.

@@ -21,7 +21,9 @@ type writer struct {
 	f      *fleet
 	api    *endpoint
 	prefix string
-	mu     struct {
+	// onlyConsul means that it calls Consul's servers.
+	onlyConsul bool
+	mu         struct {
 		sync.Mutex
 		acknowledged int
 		// values has the value of each key whose last write was acknowledged. It is empty for a deleted key.
@@ -30,19 +32,21 @@ type writer struct {
 	}
 }
 
+// keyAge is how many writes pass before a key is changed again, so that an earlier pass has copied it.
+const keyAge = 20
+
 func (f *fleet) startWriter(name string, api *endpoint) *writer {
 	w := &writer{f: f, api: api, prefix: "written/" + name + "/"}
 	w.mu.values = map[string]string{}
 	n := 0
 	f.repeat("the writer on "+name, 100*time.Millisecond, func(ctx context.Context) error {
 		n++
-		const age = 20 // so that an earlier pass has copied the key
-		old := w.prefix + strconv.Itoa(n-age)
+		old := w.prefix + strconv.Itoa(n-keyAge)
 		var err error
 		switch {
-		case n > age && n%4 == 0:
+		case n > keyAge && n%4 == 0:
 			err = w.change(ctx, http.MethodPut, old, "overwritten")
-		case n > age && n%4 == 2:
+		case n > keyAge && n%4 == 2:
 			err = w.change(ctx, http.MethodDelete, old, "")
 		}
 		if err != nil {
@@ -51,6 +55,60 @@ func (f *fleet) startWriter(name string, api *endpoint) *writer {
 		return w.write(ctx, w.prefix+strconv.Itoa(n))
 	})
 	return w
+}
+
+// startStubbornWriter starts a writer that repeats each change with a new value until it is acknowledged, and then leaves the key
+// alone. An earlier attempt that arrives late therefore shows. Its failures are no disruptions.
+func (f *fleet) startStubbornWriter(name string, api *endpoint, timeout time.Duration) *writer {
+	w := &writer{f: f, api: api, prefix: "written/" + name + "/"}
+	w.mu.values = map[string]string{}
+	attempt := 0
+	f.repeat("the stubborn writer", 50*time.Millisecond, func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		attempt++
+		method, key := w.stubbornChange(w.acknowledged())
+		value := ""
+		if method == http.MethodPut {
+			value = fmt.Sprint("attempt ", attempt)
+		}
+		w.mu.Lock()
+		delete(w.mu.values, key)
+		w.mu.Unlock()
+		if _, err := api.call(ctx, method, "/v1/kv/"+key, value); err == nil {
+			w.mu.Lock()
+			defer w.mu.Unlock()
+			w.mu.values[key] = value
+			w.mu.acknowledged++
+		}
+		return nil
+	})
+	return w
+}
+
+// stubbornChange returns a stubborn writer's change with a number. Every second one creates a key, and the others overwrite or
+// delete an old one.
+func (w *writer) stubbornChange(n int) (method, key string) {
+	switch old := n/2 - keyAge; {
+	case n%2 == 0 || old < 0:
+		return http.MethodPut, w.prefix + strconv.Itoa(n/2)
+	case old%2 == 0:
+		return http.MethodPut, w.prefix + strconv.Itoa(old)
+	default:
+		return http.MethodDelete, w.prefix + strconv.Itoa(old)
+	}
+}
+
+// overwriteNext writes the keys of a stalled stubborn writer's next changes through another API.
+func (w *writer) overwriteNext(api *endpoint) {
+	api.t.Helper()
+	for i := range keyAge {
+		_, key := w.stubbornChange(w.acknowledged() + i)
+		api.must(http.MethodPut, "/v1/kv/"+key, "older")
+		w.mu.Lock()
+		w.mu.values[key] = "older"
+		w.mu.Unlock()
+	}
 }
 
 // startWriters starts a writer on each client.
@@ -79,7 +137,9 @@ func (w *writer) change(ctx context.Context, method, key, value string) error {
 	delete(w.mu.values, key)
 	w.mu.Unlock()
 	began := time.Now()
-	if _, err := w.api.call(ctx, method, "/v1/kv/"+key, value); err != nil {
+	_, err := w.api.call(ctx, method, "/v1/kv/"+key, value)
+	w.f.journal.countWrite(err)
+	if err != nil {
 		return err
 	}
 	w.mu.Lock()
@@ -122,7 +182,9 @@ type writers []*writer
 func (all writers) verify(server *endpoint) {
 	server.t.Helper()
 	for _, w := range all {
-		w.awaitProgress()
+		if !w.onlyConsul || server.unnoticed {
+			w.awaitProgress()
+		}
 		type entry struct {
 			Key   string
 			Value []byte

@@ -1,0 +1,209 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+//go:build linux && root && programs && long
+
+package move
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"net"
+	"net/http"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
+)
+
+// A balancer is a TCP load balancer on the first client. The operator's machine has its clients.
+type balancer struct {
+	f        *fleet
+	machine  *machine
+	backends atomic.Pointer[[]string]
+}
+
+// startBalancer puts a balancer in front of Consul's servers, and has the judge watch a writer and a reader behind it.
+func (j *judge) startBalancer() *balancer {
+	f := j.f
+	f.t.Helper()
+	b := &balancer{f: f, machine: f.clients[0]}
+	b.useServers()
+	var listener net.Listener
+	must(f.t, b.machine.Do(func() (err error) {
+		listener, err = new(net.ListenConfig).Listen(f.t.Context(), "tcp", ":9501")
+		return err
+	}))
+	var running sync.WaitGroup
+	f.t.Cleanup(func() {
+		_ = listener.Close()
+		running.Wait()
+	})
+	running.Go(func() {
+		for n := 0; ; n++ {
+			conn, err := listener.Accept()
+			if err != nil {
+				return
+			}
+			backends := *b.backends.Load()
+			backend := backends[n%len(backends)]
+			running.Go(func() { b.relay(conn, backend) })
+		}
+	})
+
+	config := f.tlsConfig()
+	config.ServerName = "localhost"
+	// Each request has its own connection, so that a change of the backends breaks none.
+	api := f.operator.endpoint(fmt.Sprintf("https://%s:9501", b.machine.Addr), config).with("X-Consul-Token", appToken).with("Connection", "close")
+	j.writers = append(j.writers, f.startWriter("balanced", api))
+	j.addReader("the balancer", api)
+	return b
+}
+
+func (b *balancer) relay(client net.Conn, backend string) {
+	defer client.Close()
+	ctx := b.f.t.Context()
+	server, err := b.machine.DialContext(ctx, "tcp", backend)
+	if err != nil {
+		return // the client sees the failure
+	}
+	defer context.AfterFunc(ctx, func() { _ = server.Close() })()
+	var sending sync.WaitGroup
+	sending.Go(func() {
+		_, _ = io.Copy(server, client)
+		_ = server.Close()
+	})
+	_, _ = io.Copy(client, server)
+	_ = client.Close()
+	sending.Wait()
+}
+
+func (b *balancer) useServers() {
+	var all []string
+	for _, m := range b.f.consuls {
+		all = append(all, m.Addr.String()+":8501")
+	}
+	b.backends.Store(&all)
+}
+
+// usePreparedMachine follows the advice of the refusal.
+func (b *balancer) usePreparedMachine() { b.backends.Store(&[]string{"127.0.0.1:8501"}) }
+
+// expectRefusal runs a command that must fail with all the texts, and leave the phase and the fence as they were.
+func (g *guide) expectRefusal(command string, texts ...string) {
+	g.t.Helper()
+	before := g.status()
+	_, err := g.operator.try(command + " -auto-approve")
+	g.t.Logf("%s %v", now(), err)
+	for _, text := range texts {
+		if err == nil || !strings.Contains(err.Error(), text) {
+			g.t.Fatalf("%s was not refused with %q", command, text)
+		}
+	}
+	if after := g.status(); after.Phase != before.Phase || after.Fenced != before.Fenced {
+		g.t.Fatalf("the refusal has changed the status from %+v to %+v", before, after)
+	}
+}
+
+// TestBypassingClients has clients of Consul's servers. Those that holdfast migrate finds prevent both switches. The others get
+// errors while Holdfast serves, and keep their writes on the way back.
+//
+// It fails if the fence lacks read_rate, if the switch ends no watches, and if the way back takes no key for newer.
+func TestBypassingClients(t *testing.T) {
+	require(t)
+	f := newFleet(t, 1)
+	f.startAgents()
+	j := f.startJudge()
+	b := j.startBalancer()
+	unnoticed := j.addUnnoticedWriter()
+	g := f.openGuide()
+	g.prepareAll()
+	j.watchServers()
+	f.journal.expectNone("preparing")
+
+	var resolves atomic.Bool
+	resolves.Store(true)
+	f.repeat("DNS at a server", time.Second, func(ctx context.Context) (err error) {
+		if resolves.Load() {
+			_, err = f.consuls[1].resolve(ctx, "consul")
+		}
+		return err
+	})
+	g.placeFence()
+	g.expectRefusal(g.switchCommand(), b.machine.Addr.String()+" (PUT /v1/kv at consul1)", "127.0.0.1 (DNS at consul2)")
+	resolves.Store(false)
+	b.usePreparedMachine()
+	f.journal.expectNone("the refused switch")
+
+	// The agent of a server answers this from a subscription, which the fence does not end.
+	const watched = "/v1/health/service/consul?index=1"
+	server := f.direct(f.consuls[0])
+	server.must(http.MethodGet, watched, "")
+	j.exclusion.headFor(migrateproto.Holdfast)
+	g.switchOver()
+	j.verify(f.holdfasts)
+	eventually(t, func() error {
+		if text, err := server.call(t.Context(), http.MethodGet, watched+"&wait=1s", ""); err == nil && text != "[]" {
+			return fmt.Errorf("a watch on Consul still returns %.100s", text)
+		}
+		return nil
+	})
+	f.journal.expectNone("the switch")
+
+	// Holdfast gets other versions of the keys that the unnoticed writer changes next.
+	unnoticed.overwriteNext(f.direct(f.holdfasts[0]))
+	j.exclusion.headFor(migrateproto.Consul)
+	b.useServers()
+	g.removeFence()
+	g.expectRefusal(g.backCommand(), b.machine.Addr.String()+" (GET /v1/kv at consul1)", "put the fence back")
+	b.usePreparedMachine()
+	j.writers.verify(f.direct(f.holdfasts[0]))
+	f.journal.expectSome("the balancer calls the fenced servers")
+
+	if out := g.operate(g.backCommand()); !strings.Contains(out, "a client has changed it in Consul") {
+		t.Error("the way back lists no key that it has kept")
+	}
+	j.verify(f.consuls)
+	f.journal.expectNone("the way back")
+}
+
+// TestAbort abandons a move whose switch was refused, with the fence still in the files of Consul's servers.
+func TestAbort(t *testing.T) {
+	require(t)
+	f := newFleet(t, 2)
+	f.startAgents()
+	j := f.startJudge()
+	g := f.openGuide()
+	g.startServers()
+	g.prepare()
+	g.prepareMachine(f.clients[0])
+	g.placeFence()
+	g.expectRefusal(g.switchCommand(), "client2")
+	f.journal.expectNone("the refused switch")
+
+	abort := g.quoted("holdfast migrate -abort")
+	g.expectRefusal(abort, "the fence is still in Consul's files")
+	j.verify([]*machine{f.leader(f.consuls)})
+	g.removeFence()
+	leader := f.leader(f.consuls)
+	leader.write(fenceFile, g.step(`write_rate`))
+	g.expectRefusal(abort, "server "+leader.name+" is still fenced")
+	j.verify([]*machine{f.leader(f.consuls)})
+	f.journal.tolerate("the refused aborts")
+
+	g.removeFence()
+	if out := g.operate(abort); strings.Contains(out, "could not be checked") {
+		t.Error("the abort has not checked every server")
+	}
+	g.returnMachine(f.clients[0])
+	for _, m := range f.consuls {
+		f.direct(m).must(http.MethodPut, "/v1/agent/reload", "")
+		f.direct(m).await(http.MethodPut, "/v1/kv/after-the-reload", m.name)
+	}
+	j.verify(f.consuls)
+	f.journal.tolerate("the abort")
+}
