@@ -35,7 +35,7 @@ var notRun = map[ref]string{
 	{guide("containers"), "docker load"}:                "needs Docker: image.TestDefaultCommand uses Podman",
 	{"examples/compose/README.md", "./setup.sh"}:        "needs Docker: image.TestCompose uses Podman",
 	{"examples/compose/README.md", "volume rm"}:         "needs Docker",
-	{guide("machines"), "ssh ops@"}:                     "needs dedicated hosts: vm.TestCluster",
+	{guide("access"), "holdfast console"}:               "needs Google Cloud: gce.TestGuide runs the runbook's form of it in the emulator",
 	{"examples/ssh/README.md", "make build"}:            "needs dedicated hosts: vm.TestCluster",
 	{"examples/gce/README.md", "gcloud auth"}:           "needs Google Cloud: gce.TestLife uses the emulator",
 	{guide("gce"), "openssl req"}:                       followedInEmulator,
@@ -91,7 +91,7 @@ var omitted = map[string]string{
 	"systemctl ":             "needs root on a dedicated host",
 	"sudo systemctl ":        "needs root on a dedicated host",
 	"sudo useradd ":          "needs root on a dedicated host",
-	"journalctl ":            "needs root on a dedicated host",
+	"sudo journalctl ":       "needs root on a dedicated host",
 	"promtool check config ": "monitoring.TestPromtool runs it",
 	"curl -s -H 'Content-Type: application/json' -d \"{\\\"dashboard": "needs Grafana",
 }

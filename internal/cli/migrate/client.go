@@ -52,21 +52,27 @@ func refusedByFence(err error) bool {
 // client sends requests to one cluster. It never retries a request. After a transient error, it sends the next request
 // to the next address.
 type client struct {
-	http    *http.Client
-	bases   []*url.URL
-	header  http.Header
-	marked  bool // its requests have migrateproto.OwnParameter
-	current atomic.Uint32
-	index   atomic.Uint64 // the highest index of any response
+	http      *http.Client
+	bases     []*url.URL
+	header    http.Header
+	host      string              // the Host header, or empty
+	authorize func(*http.Request) // may be nil
+	marked    bool                // its requests have migrateproto.OwnParameter
+	current   atomic.Uint32
+	index     atomic.Uint64 // the highest index of any response
 }
 
 func newClient(cfg api.Config) (*client, error) {
-	c := &client{header: cfg.Header, http: &http.Client{
+	transport := &http.Transport{
+		Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext, TLSClientConfig: cfg.TLS,
+		TLSHandshakeTimeout: 30 * time.Second, MaxIdleConnsPerHost: concurrency + 1, IdleConnTimeout: time.Minute, DisableCompression: true,
+	}
+	if cfg.DialContext != nil {
+		transport.Proxy, transport.DialContext = nil, cfg.DialContext
+	}
+	c := &client{header: cfg.Header, host: cfg.Host, authorize: cfg.Authorize, http: &http.Client{
 		CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }, // following a redirect would send the token to another server
-		Transport: &http.Transport{
-			Proxy: http.ProxyFromEnvironment, DialContext: (&net.Dialer{Timeout: 5 * time.Second}).DialContext, TLSClientConfig: cfg.TLS,
-			TLSHandshakeTimeout: 30 * time.Second, MaxIdleConnsPerHost: concurrency + 1, IdleConnTimeout: time.Minute, DisableCompression: true,
-		},
+		Transport:     transport,
 	}}
 	for _, address := range cfg.Addresses {
 		if !strings.Contains(address, "://") {
@@ -132,6 +138,10 @@ func (c *client) do(ctx context.Context, r request, read func(*json.Decoder) err
 		return 0, err
 	}
 	maps.Copy(req.Header, c.header)
+	req.Host = c.host
+	if c.authorize != nil {
+		c.authorize(req)
+	}
 	if r.anonymous {
 		req.Header.Set("X-Consul-Token", anonymousSecret)
 	}
