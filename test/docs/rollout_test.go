@@ -7,6 +7,7 @@ package docs
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 )
 
@@ -56,6 +57,16 @@ func TestRolloutControls(t *testing.T) {
 		t.Errorf("converted: %s", got)
 	}
 	s.until("holdfast cluster plan -detailed-exitcode cluster.hcl")
+
+	t.Log("a timeout below the wait restarts nothing")
+	c.configure(config("wal", forAnHour) + `timeouts = { update = "30m" }`)
+	s.run(prints(apply, "too little time left"))
+
+	t.Log("a server leaves only after its successor has stayed healthy")
+	c.configure(strings.Replace(config("boltdb", forAnHour), "c = {}", "d = {}", 1))
+	if waited := killedInWait(); waited != "d" || converted() != "a b c d" {
+		t.Errorf("the replacement waited for %s; servers: %s", waited, converted())
+	}
 }
 
 // TestBackupAction invokes the action of the guide to pipelines.

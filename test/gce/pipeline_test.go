@@ -134,11 +134,8 @@ func TestPipelineGuide(t *testing.T) {
 	p.expect(p.observer, plan, 0)
 	p.applyWhileCanaryCrashes()
 
-	t.Log("the backup from before the change")
 	p.expect(p.operator, kv+"put app/greeting damaged", 0)
 	name := p.run("terraform output -raw backup")
-	p.expect(p.operator, p.block("snapshot backup")+p.block("snapshot fetch"), 0, "Saved and verified", name, "Restored snapshot")
-	p.expect(p.operator, kv+"get app/greeting", 0, "before")
 
 	t.Log("the revert")
 	p.run(p.block("rm canary"))
@@ -151,4 +148,9 @@ func TestPipelineGuide(t *testing.T) {
 		t.Errorf("the other servers were restarted: %q, then %q", others, now)
 	}
 	p.expect(p.observer, drift, 0, "No changes")
+
+	t.Log("the backup from before the change")
+	restore := strings.Replace(p.block("snapshot fetch"), "NAME", name, 1)
+	p.expect(p.operator, p.block("snapshot backup")+restore, 0, "Saved and verified", "Fetched "+name, "Restored snapshot")
+	p.expect(p.operator, kv+"get app/greeting", 0, "before")
 }

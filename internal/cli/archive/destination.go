@@ -36,21 +36,31 @@ func (d *Destination) Given() bool { return d.from != "" }
 
 // List returns the backups, newest first.
 func (d *Destination) List(ctx context.Context, t *command.Target) ([]api.BackupFile, error) {
+	var refusal error
 	if d.throughServer() {
 		var all []api.BackupFile
-		err := t.Call(ctx, func(ctx context.Context, c *api.Client) (err error) {
+		refusal = t.Call(ctx, func(ctx context.Context, c *api.Client) (err error) {
 			all, err = c.Backups(ctx)
 			return err
 		})
-		if !mayWorkDirectly(err) {
-			return all, err
+		if !mayWorkDirectly(refusal) {
+			return all, refusal
 		}
 	}
 	at, err := d.locate(ctx, t)
 	if err != nil {
-		return nil, err
+		return nil, afterRefusal(refusal, err)
 	}
-	return offline.Backups(ctx, at.Backup, at.cluster, at.clusterID)
+	all, err := offline.Backups(ctx, at.Backup, at.cluster, at.clusterID)
+	return all, afterRefusal(refusal, err)
+}
+
+// afterRefusal adds a server's refusal to the error of the direct access that followed it. Either may be nil.
+func afterRefusal(refusal, err error) error {
+	if refusal == nil || err == nil {
+		return err
+	}
+	return fmt.Errorf("%w; direct access failed too: %w", refusal, err)
 }
 
 // Fetch downloads a backup to a file, as offline.SaveBackup does.
@@ -70,13 +80,10 @@ func (d *Destination) Fetch(ctx context.Context, t *command.Target, name, file s
 	}
 	at, err := d.locate(ctx, t)
 	if err != nil {
-		return nil, errors.Join(refusal, err)
+		return nil, afterRefusal(refusal, err)
 	}
 	m, err := offline.SaveBackup(ctx, file, id, func(w io.Writer) error { return offline.ReadBackup(ctx, at.Backup, name, w) })
-	if err != nil && refusal != nil {
-		return nil, fmt.Errorf("%w; and with this machine's credentials: %w", refusal, err)
-	}
-	return m, err
+	return m, afterRefusal(refusal, err)
 }
 
 // throughServer reports whether a server accesses the destination, with its own credentials.

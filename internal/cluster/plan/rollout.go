@@ -52,10 +52,10 @@ func (u Update) refuseRestarts(ops Operations) []problem.Error {
 }
 
 // SoakTime returns the longest time that an apply of the operations waits for healthy servers. That is one wait after each step
-// of a server, and one for the servers that it starts or finds soaking.
+// of a server, one before each removal, and one for the servers that it starts or finds soaking.
 func (ops Operations) SoakTime(want spec.Cluster) time.Duration {
 	steps := ops.Where(func(o Operation) bool {
-		return (o.interrupts() || o.Effect == EffectProvision) && !want.Nodes[o.Node].Client
+		return (o.interrupts() || o.Effect == EffectProvision || o.Kind == KindLeave) && !want.Nodes[o.Node].Client
 	})
 	return want.MinHealthyTime * time.Duration(len(steps)+1)
 }

@@ -319,7 +319,8 @@ func machineSettings(d spec.Cluster) []any {
 	return []any{d.Provision, d.TLS, d.Stores, d.SideDiskGB, disks, d.Cloud, d.Backup}
 }
 
-// withStalls returns Known with the data disks that are stalled now, and the servers that are soaking. They matter only for the conversion of a log.
+// withStalls returns Known with the data disks that are stalled now, and the servers that are soaking.
+// They matter only for the conversion of a log.
 func (u Update) withStalls(nodes observe.Nodes) map[string]Known {
 	if !Converts(u.Want, u.Known) {
 		return u.Known

@@ -71,10 +71,13 @@ func (w *Apply) nextRemoval(ctx context.Context) (*step.Step, error) {
 		Text: plan.Leaves(name, d.Nodes[name].Client).String(),
 		Do:   func(ctx context.Context) error { return w.remove(ctx, name) },
 	}
+	w.drainFirst(s, w.cluster(), name)
 	if !d.Nodes[name].Client {
 		s.Precondition = w.unlessSkipped(func(nodes []plan.Node, name string) string { return plan.MayRemove(nodes, name, w.inactive()) }, name)
+		restarted := w.Plan.In(plan.StageRestart).Nodes() // the same edit may add a server and revert another
+		w.soakFirst(s, name, func(n plan.Node) bool { return slices.Contains(restarted, n.Name) })
 	}
-	return w.drainFirst(s, w.cluster(), name), nil
+	return s, nil
 }
 
 // remove takes a node out of the cluster, and deletes its machine or disks.

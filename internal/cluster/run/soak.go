@@ -11,6 +11,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
@@ -20,10 +21,10 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
 )
 
-// With rollout.min_healthy_time, a server is soaking from just before an apply restarts it until an apply has watched it stay healthy
+// With rollout.min_healthy_time, a server is soaking from just before an apply starts or restarts it until an apply has watched it stay healthy
 // for that time. Its agent records that, so the wait outlasts an apply that fails or is killed, and then starts from the beginning.
 //
-// Every step that disturbs a server first waits for the soaking ones, and so does the end of the rollout. A soaking server that has
+// Every step that restarts, provisions or removes a server first waits for the soaking ones, and so does the end of the rollout. A soaking server that has
 // such a step ahead of it is not waited for, and goes first. That is how a revert passes a server that can never become healthy.
 
 // soaking has the servers that this apply knows to be soaking. It is safe for concurrent use.
@@ -72,12 +73,17 @@ func (w *Apply) beginSoak(ctx context.Context, name string) error {
 	if !w.soaks(name) {
 		return nil
 	}
+	if deadline, limited := ctx.Deadline(); limited && time.Until(deadline) < w.Want.MinHealthyTime {
+		return &problem.Error{Field: "timeouts", What: "The apply has too little time left",
+			Why:  fmt.Sprintf("node %s must stay healthy for %v, but the apply times out in %v", name, w.Want.MinHealthyTime, time.Until(deadline).Round(time.Second)),
+			Next: "Increase timeouts.update, or omit it: the default includes the waits."}
+	}
 	return w.recordSoak(ctx, name, true)
 }
 
-// soakAfterStart is beginSoak for a server with data whose engine is about to be started, perhaps with a new configuration.
+// soakAfterStart marks a server whose engine is about to be started, because it is new or may have a new configuration.
 func (w *Apply) soakAfterStart(ctx context.Context, name string) error {
-	if !w.soaks(name) || !w.Known[name] {
+	if !w.soaks(name) {
 		return nil
 	}
 	st, err := w.status(ctx, w.cluster().Node(name).Agent())
@@ -134,9 +140,17 @@ func (w *Apply) finishSoak(ctx context.Context) error {
 func (w *Apply) awaitSoak(ctx context.Context, ahead func(plan.Node) bool) error {
 	var names []string
 	for _, n := range plan.Nodes(w.observeServers(ctx, observe.Agents)) {
-		mayBeSoaking := n.Unreachable() && w.soaks(n.Name) // a failed request must not skip the wait
-		isSoaking := n.Soaking || slices.Contains(w.soaking.names(), n.Name)
-		if (isSoaking || mayBeSoaking) && slices.Contains(w.active(), n.Name) && !ahead(n) {
+		if !slices.Contains(w.active(), n.Name) || ahead(n) {
+			continue
+		}
+		if n.Unreachable() && w.soaks(n.Name) { // one failed request must not skip the wait
+			st, err := w.status(ctx, w.cluster().Node(n.Name).Agent())
+			if err != nil {
+				return fmt.Errorf("node %s: %w", n.Name, err)
+			}
+			n.Soaking = st.Soaking
+		}
+		if n.Soaking || slices.Contains(w.soaking.names(), n.Name) {
 			names = append(names, n.Name)
 		}
 	}

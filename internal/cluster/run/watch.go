@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/step"
@@ -92,6 +93,11 @@ func judge(first, now []plan.Node) (why string, certain bool) {
 			return n.VerificationError, true
 		case !n.Started.IsZero() && !n.Started.Equal(was.Started):
 			return "node " + n.Name + ": the engine has exited and started again", true
+		}
+		own := n
+		own.Findings = slices.DeleteFunc(slices.Clone(n.Findings), func(f health.Finding) bool { return f.Node == "" })
+		if !n.Unreachable() && own.Unhealthy() != "" {
+			return own.Unhealthy(), true
 		}
 		why = cmp.Or(why, n.Unhealthy())
 	}

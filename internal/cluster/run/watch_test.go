@@ -38,6 +38,13 @@ func TestWatch(t *testing.T) {
 			fault: func(a, _ *plan.Node) { a.Findings = []health.Finding{{Kind: health.EngineStopped, Node: "a"}} },
 			until: time.Hour, took: 5 * minute,
 		},
+		"it lags briefly while another machine is down": {
+			fault: func(a, c *plan.Node) {
+				a.Findings = []health.Finding{{Kind: health.Unreachable, Node: "a", Summary: "unreachable"}}
+				finding(health.Lagging)(a, c)
+			},
+			from: minute, until: minute + 20*time.Second, took: minute, want: "lagging",
+		},
 		"a crash between two observations": {
 			fault: func(_, c *plan.Node) { c.Started = c.Started.Add(minute) },
 			from:  minute, until: time.Hour, took: minute, want: "exited",

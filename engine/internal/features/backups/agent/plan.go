@@ -55,7 +55,8 @@ func due(all []Archive, every time.Duration, now time.Time) time.Time {
 }
 
 // expired returns the archives to delete: those that are neither among the newest o.RetainCount nor younger than
-// o.KeepFor. Requested backups are not counted. all must be sorted newest first. The archive named good is known to be intact, and is always kept.
+// o.KeepFor. Requested backups are not counted. all must be sorted newest first.
+// The archive named good is known to be intact, and is always kept.
 //
 // The gap between two archives adds at most two intervals to the age of the older ones. A clock that jumps ahead, or a
 // long time without backups, therefore does not expire all of them together.
