@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"path/filepath"
 	"slices"
@@ -16,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/internal/nodedir"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision/upload"
 )
 
 // Provisioning steps run once each time the spec is received, and stop at the first failure. The failed step and those
@@ -39,6 +41,11 @@ type provisioning struct {
 
 func (a *Agent) provisionHost(node string) *provision.Host {
 	return provision.NewHost(filepath.Join(a.opts.Dir, nodedir.ProvisionDir), node)
+}
+
+// Upload implements agentapi.Uploader. It does not take the turn, because a transfer is slow and changes nothing but an inbox.
+func (a *Agent) Upload(ctx context.Context, step, destination string, stream io.Reader) ([]int, error) {
+	return a.provisionHost("").Receive(ctx, step, destination, stream)
 }
 
 // provisionLocked runs the provisioning steps that are due. It returns the problems that block the convergence, and
@@ -106,6 +113,8 @@ func (a *Agent) runSteps(ctx context.Context, c *convergence, spec *agentapi.Spe
 		return new(problemOf("the provisioning steps cannot be run", err, "See the error, and send the spec again.")), !begun && !errors.Is(err, provision.ErrCorrupt) && !errors.Is(err, provision.ErrVersion)
 	case errors.Is(err, provision.ErrUnknownSecret):
 		return new(problemOf("step "+e.Step+" lacks a secret", e.Err, "Apply again: secrets are sent with the spec and kept only in the agent's memory.")), false
+	case errors.Is(err, upload.ErrNotUploaded):
+		return new(problemOf("step "+e.Step+" lacks its files", e.Err, "Apply again: that uploads them.")), false
 	case errors.Is(err, provision.ErrFailedBefore):
 		return new(problemOf("step "+e.Step+" failed", e.Err, "Fix it, and apply again.")), false
 	case e.Attempts > 1:
@@ -212,7 +221,7 @@ func differences(d provision.Decision, steps []agentapi.Step) string {
 	var words []string
 	for _, c := range d.Changes {
 		name := c.Attribute
-		if name != "kind" {
+		if name != "kind" && name != "sha256" {
 			name = group + name
 		}
 		words = append(words, name)

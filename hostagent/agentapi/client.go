@@ -6,6 +6,7 @@
 //
 //	GET  /v1/status          Status
 //	PUT  /v1/spec            Spec → SpecResult (?dry_run=1: nothing is changed)
+//	PUT  /v1/upload          the local files of a provisioning step
 //	GET  /v1/devices         the devices of the node
 //	POST /v1/engine/start    Status (also /stop, /restart and /convert)
 //
@@ -161,6 +162,13 @@ func call[T any](ctx context.Context, c *Client, method, path string, body any) 
 	if body != nil {
 		req.Header.Set("Content-Type", "application/json")
 	}
+	return send[T](c, req, path)
+}
+
+// send makes a request, and decodes its response. path names it in errors.
+func send[T any](c *Client, req *http.Request, path string) (T, error) {
+	var answer T
+	ctx, method := req.Context(), req.Method
 	resp, err := c.http.Do(req)
 	if err != nil {
 		return answer, c.unreachable(ctx, err)

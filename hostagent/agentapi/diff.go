@@ -19,8 +19,8 @@ import (
 var optionLifecycles = lifecycle.Of[options.Options]()
 
 // Diff returns the changes between two specs, sorted by attribute. Servers and steps are compared by name, and other
-// lists by position. Reordered steps are reported as a change of "provision". The values of steps appear as Hidden. A
-// nil from stands for a node without a spec: every attribute is new, and none requires a restart.
+// lists by position. Reordered steps are reported as a change of "provision". The values of steps appear as Hidden,
+// except for SHA256. A nil from stands for a node without a spec: every attribute is new, and none requires a restart.
 func Diff(from, to *Spec) []Change {
 	node := ""
 	if to != nil {
@@ -52,7 +52,7 @@ func Compare(from, to map[string]string, node string) []Change {
 		if c.From == c.To {
 			continue
 		}
-		if strings.HasPrefix(attr, "provision.") || attr == "gossip_key" {
+		if (strings.HasPrefix(attr, "provision.") && !changesSum(c)) || attr == "gossip_key" {
 			c.From, c.To = hide(c.From), hide(c.To)
 		}
 		c.Restart = needsRestart(attr) && !reloaded(attr, node)
@@ -102,7 +102,7 @@ func flatten(s *Spec) map[string]string {
 		return nil
 	}
 	digested := *s
-	digested.Provision, digested.New, digested.ReplaceLost, digested.ReplaceStore = digests(s.Provision), false, false, ""
+	digested.Provision, digested.New, digested.ReplaceLost, digested.ReplaceStore = digests(WithoutLocalPaths(s.Provision)), false, false, ""
 	digested.DefaultLocality, digested.AwaitSetup = "", false
 	return Flatten(&digested)
 }

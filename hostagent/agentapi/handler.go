@@ -89,6 +89,9 @@ func Handler(b Backend) http.Handler {
 	if s, ok := b.(Soaks); ok {
 		mux.HandleFunc("PUT /v1/soak", with(s.SetSoak))
 	}
+	if u, ok := b.(Uploader); ok {
+		mux.HandleFunc("PUT /v1/upload", serveUpload(u))
+	}
 	if o, ok := b.(Owner); ok {
 		mux.HandleFunc("GET /v1/engine/token", func(w http.ResponseWriter, r *http.Request) {
 			t, err := o.EngineToken(r.Context())
@@ -188,7 +191,7 @@ func decode[T any](r io.Reader, noun string) (*T, error) {
 		e.Next = "Compare it with the spec that GET /v1/status shows."
 	}
 	if large, ok := errors.AsType[*http.MaxBytesError](err); ok {
-		e.Why, e.Next = fmt.Sprintf("it exceeds %d bytes", large.Limit), "Reduce the size of its provisioning steps and secrets: download large files in a shell step."
+		e.Why, e.Next = fmt.Sprintf("it exceeds %d bytes", large.Limit), "Reduce the size of its provisioning steps and secrets: upload large files with source."
 	}
 	if wrong, ok := errors.AsType[*textfile.Error](err); ok {
 		e.Field = wrong.Field

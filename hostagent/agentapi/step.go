@@ -24,13 +24,16 @@ type Step struct {
 	Then        string     `json:"then,omitempty"` // "all" or empty
 	File        *FileStep  `json:"file,omitempty"`
 	Shell       *ShellStep `json:"shell,omitempty"`
+	// SHA256 identifies the local files of a step that uploads some. They are sent separately; see Client.Upload.
+	SHA256 string `json:"sha256,omitempty"`
 }
 
-// FileStep writes a file from literal content or a template.
+// FileStep writes a file from literal content or a template, or uploads a file or a directory.
 type FileStep struct {
 	Path     string            `json:"path"`
 	Content  string            `json:"content,omitempty"`
 	Template string            `json:"template,omitempty"`
+	Source   string            `json:"source,omitempty"` // a path on the sender's machine
 	Vars     map[string]string `json:"vars,omitempty"`
 	// SecretVars maps additional variables to the names of secrets.
 	SecretVars map[string]string `json:"secret_vars,omitempty"`
@@ -39,11 +42,14 @@ type FileStep struct {
 	Mode       string            `json:"mode,omitempty"` // octal
 }
 
-// ShellStep runs commands with /bin/sh -eu.
+// ShellStep runs commands or uploaded scripts.
 type ShellStep struct {
-	Inline []string          `json:"inline,omitempty"`
-	Script string            `json:"script,omitempty"`
-	Env    map[string]string `json:"env,omitempty"`
+	Inline []string `json:"inline,omitempty"`
+	Script string   `json:"script,omitempty"`
+	// Scripts are paths on the sender's machine.
+	Scripts     []string          `json:"scripts,omitempty"`
+	Interpreter []string          `json:"interpreter,omitempty"`
+	Env         map[string]string `json:"env,omitempty"`
 	// SecretEnv maps additional environment variables to the names of secrets.
 	SecretEnv      map[string]string `json:"secret_env,omitempty"`
 	User           string            `json:"user,omitempty"`

@@ -16,7 +16,7 @@ import (
 
 	"golang.org/x/sys/unix"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision/upload"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nss"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
 )
@@ -36,30 +36,13 @@ func writeFile(s *Step, key Key) (*Disk, error) {
 	if fi, err := os.Lstat(f.Path); err == nil && fi.IsDir() {
 		return nil, fmt.Errorf("%s is a directory", f.Path)
 	}
-	if err := makeDirs(filepath.Dir(f.Path)); err != nil {
+	if err := upload.MakeDirs(filepath.Dir(f.Path)); err != nil {
 		return nil, err
 	}
 	if err := statefile.WriteOwned(f.Path, content, statefile.Owner{UID: uid, GID: gid, Mode: f.mode()}); err != nil {
 		return nil, err
 	}
 	return inspectFile(f.Path, s.Name, key)
-}
-
-// makeDirs durably creates a directory and its missing parents.
-func makeDirs(dir string) error {
-	if fi, err := os.Stat(dir); err == nil && fi.IsDir() {
-		return nil
-	}
-	if err := makeDirs(filepath.Dir(dir)); err != nil {
-		return err
-	}
-	if err := os.Mkdir(dir, 0o755); err != nil {
-		return err
-	}
-	if err := os.Chmod(dir, 0o755); err != nil { // regardless of the umask
-		return err
-	}
-	return vfs.OS{}.SyncDir(filepath.Dir(dir))
 }
 
 // ids returns the numeric IDs of the owner and group, or -1 for one that is not set.

@@ -57,12 +57,14 @@ func (s *Step) attributes(key Key, before map[string]string) map[string]string {
 			}
 		}
 	}
+	put("sha256", s.SHA256)
 	if f := s.File; f != nil {
 		a["kind"] = "file"
 		put("path", f.Path)
-		if f.Template != "" {
+		switch {
+		case f.Template != "":
 			a["template"] = digest(f.Template)
-		} else {
+		case f.Source == "":
 			a["content"] = digest(f.Content)
 		}
 		vars("vars.", f.Vars)
@@ -72,7 +74,10 @@ func (s *Step) attributes(key Key, before map[string]string) map[string]string {
 	}
 	if sh := s.Shell; sh != nil {
 		a["kind"] = "shell"
-		a["script"] = digest(sh.text())
+		if len(sh.Scripts) == 0 {
+			a["script"] = digest(sh.text())
+		}
+		put("interpreter", strings.Join(sh.Interpreter, "\x00"))
 		vars("env.", sh.Env)
 		put("user", sh.User)
 		put("dir", sh.Dir)

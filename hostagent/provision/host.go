@@ -28,6 +28,9 @@ type Host struct {
 	// goroutine, between the events of that step.
 	Output func(step, line string)
 
+	// Uploads is the directory in which uploaded files wait for their steps. It may be changed before the first use.
+	Uploads string
+
 	dir, node string
 	// attempt runs a step once. For a file step, it returns the state of the written file.
 	attempt func(ctx context.Context, s *Step, g runInputs) (*Disk, error)
@@ -47,7 +50,7 @@ type runInputs struct {
 
 // NewHost returns the host of a node, which keeps its record in dir.
 func NewHost(dir, node string) *Host {
-	h := &Host{dir: dir, node: node}
+	h := &Host{Uploads: filepath.Join(dir, uploadsName), dir: dir, node: node}
 	h.attempt = h.do
 	return h
 }
@@ -110,7 +113,7 @@ func (h *Host) Plan(steps []Step) (Plan, error) {
 	if err != nil {
 		return nil, err
 	}
-	plan, _, err := h.plan(steps, key, true)
+	plan, _, err := h.plan(context.Background(), steps, key, true)
 	return plan, err
 }
 
@@ -118,23 +121,16 @@ func (h *Host) Plan(steps []Step) (Plan, error) {
 func (h *Host) Record() (Record, error) { return readRecord(vfs.OS{}, h.dir) }
 
 // plan computes the plan. It inspects the files of completed steps only if look is true.
-func (h *Host) plan(steps []Step, key Key, look bool) (Plan, Record, error) {
+func (h *Host) plan(ctx context.Context, steps []Step, key Key, look bool) (Plan, Record, error) {
 	record, err := readRecord(vfs.OS{}, h.dir)
 	if err != nil {
 		return nil, record, err
 	}
-	disk := map[string]*Disk{}
-	for i := range steps {
-		if !look {
-			break
-		}
-		if was := record.Steps[steps[i].Name].Disk; was != nil {
-			if disk[steps[i].Name], err = inspectFile(was.Path, steps[i].Name, key); err != nil {
-				return nil, record, err
-			}
-		}
+	facts, err := h.facts(ctx, steps, record, key, look)
+	if err != nil {
+		return nil, record, err
 	}
-	return MakePlan(steps, Facts{Node: h.node, Record: record, Key: key, Disk: disk}), record, nil
+	return MakePlan(steps, facts), record, nil
 }
 
 // Run computes a plan and executes it in order. It stops when ctx is done, or with a *StepError at the first step that
@@ -164,7 +160,7 @@ func (h *Host) run(ctx context.Context, steps []Step, report func(Event), resume
 	if err != nil {
 		return res, err
 	}
-	plan, record, err := h.plan(steps, key, !resume)
+	plan, record, err := h.plan(ctx, steps, key, !resume)
 	if err != nil {
 		return res, err
 	}
@@ -181,6 +177,14 @@ func (h *Host) run(ctx context.Context, steps []Step, report func(Event), resume
 	}
 	slices.Sort(r.given.unknown)
 	r.given.unknown = slices.Compact(r.given.unknown)
+	if !resume { // otherwise they may be for a spec that is about to arrive
+		if err := h.sweepInboxes(plan); err != nil {
+			return res, err
+		}
+	}
+	if err := h.completeInboxes(ctx, steps, plan); err != nil {
+		return res, err
+	}
 	if err := r.due(plan); err != nil {
 		return res, err
 	}
@@ -202,6 +206,8 @@ func (h *Host) run(ctx context.Context, steps []Step, report func(Event), resume
 				return res, err
 			}
 			res.Done = append(res.Done, d.Step)
+		default:
+			r.skipped = append(r.skipped, byName[d.Step])
 		}
 	}
 	return res, nil
@@ -243,9 +249,14 @@ type run struct {
 	record Record
 	given  runInputs
 	report func(Event)
+	// watched are the earlier file steps whose files are as recorded, and skipped the earlier steps that have yet to be inspected.
+	watched, skipped []*Step
 }
 
 func (r *run) forget(d Decision) error {
+	if err := r.host.removeTrace(d.Step); err != nil {
+		return err
+	}
 	delete(r.record.Steps, d.Step)
 	if err := writeRecord(vfs.OS{}, r.host.dir, r.record); err != nil {
 		return err
@@ -254,7 +265,7 @@ func (r *run) forget(d Decision) error {
 	return nil
 }
 
-// due marks the steps that must run because an earlier step has then = "all". This is recorded before the earlier step
+// due marks the steps that must run with another step. This is recorded before any of them
 // runs, so that a crash in between does not leave them marked as finished.
 func (r *run) due(plan Plan) error {
 	changed := false
@@ -279,11 +290,17 @@ func (r *run) step(ctx context.Context, s *Step, d Decision) error {
 	if !retry.Sleep(ctx, s.PauseBefore) {
 		return &StepError{Step: s.Name, Err: context.Cause(ctx)}
 	}
+	if err := r.watch(ctx); err != nil {
+		return &StepError{Step: s.Name, Err: err}
+	}
 	if err := r.put(s, d, Started, nil); err != nil {
 		return err
 	}
 	r.report(Event{Kind: EventStart, Decision: d, Attempt: 1})
 	disk, attempts, err := r.attempts(ctx, s, d)
+	if err == nil {
+		err = r.adopt(ctx, s)
+	}
 	if err != nil {
 		err = &StepError{Step: s.Name, Attempts: attempts, Err: err}
 		if ctx.Err() == nil { // a canceled step stays "started"
@@ -296,7 +313,7 @@ func (r *run) step(ctx context.Context, s *Step, d Decision) error {
 		return err
 	}
 	r.report(Event{Kind: EventDone, Decision: d, Attempt: attempts})
-	return nil
+	return r.host.removeInbox(s.Name)
 }
 
 // attempts runs a step until it succeeds or its retries are exhausted.
@@ -321,8 +338,13 @@ func (r *run) attempts(ctx context.Context, s *Step, d Decision) (*Disk, int, er
 }
 
 func (h *Host) do(ctx context.Context, s *Step, g runInputs) (*Disk, error) {
-	if s.File != nil {
+	switch {
+	case s.File != nil && s.uploads():
+		return nil, h.place(ctx, s)
+	case s.File != nil:
 		return writeFile(s, g.key)
+	case s.uploads():
+		return nil, runScripts(ctx, h.node, s, g, h.inbox(s.Name))
 	}
 	return nil, runShell(ctx, h.node, s, g)
 }

@@ -38,7 +38,7 @@ type Decision struct {
 	Changes []Difference `json:"changes,omitempty"`
 	// Unknown names the unavailable secrets that prevent the step from running.
 	Unknown []string `json:"unknown,omitempty"`
-	// forced means that an earlier step with then = "all" runs. failed means that the step failed earlier and has not
+	// forced means that the step runs with another one; see MakePlan. failed means that the step failed earlier and has not
 	// been edited since.
 	forced, failed bool
 	hash           string
@@ -77,16 +77,20 @@ type Facts struct {
 	Node   string
 	Record Record
 	Key    Key
-	// Disk holds the current state of the file of each recorded file step, or nil if the file is missing. Steps without
-	// an entry were not inspected.
-	Disk map[string]*Disk
+	// Drift describes, for a file step, how its files have changed on disk, if they have.
+	Drift map[string]string
+	// UsedUntil names, for a file step, the last step after it that has moved, changed or deleted its files.
+	UsedUntil map[string]string
 }
 
 // MakePlan decides what to do with each step. The steps must be valid.
+//
+// A step runs for its own reasons, or with another: after one that has then = "all", or as part of a span. A span reaches from
+// a file step to the last step that has changed its files, as when a file is uploaded to /tmp and then moved. No part of it can
+// run alone: the later steps would not find the file, or a new file would stay in /tmp.
 func MakePlan(steps []Step, f Facts) Plan {
 	plan := Plan{}
 	wanted := map[string]bool{}
-	cause := "" // the step that makes all later ones run
 	for i := range steps {
 		s := &steps[i]
 		wanted[s.Name] = true
@@ -99,18 +103,16 @@ func MakePlan(steps []Step, f Facts) Plan {
 			plan = append(plan, d)
 			continue
 		}
-		d := decide(s, entry, recorded, f)
-		if cause != "" && d.Action == Skip {
-			d.Action, d.Why = Rerun, "step "+cause+" runs, and has then = all"
+		plan = append(plan, decide(s, entry, recorded, f))
+	}
+	for more := true; more; {
+		plan.forceFollowers(steps, f.Node)
+		more = plan.forceSpans(steps, f)
+	}
+	for i := range steps {
+		if plan[i].Runs() {
+			plan[i].Unknown = steps[i].unknown()
 		}
-		d.forced = cause != ""
-		if cause == "" && d.Runs() && s.Then == ThenAll {
-			cause = s.Name
-		}
-		if d.Runs() {
-			d.Unknown = s.unknown()
-		}
-		plan = append(plan, d)
 	}
 	for _, name := range slices.Sorted(maps.Keys(f.Record.Steps)) {
 		if !wanted[name] {
@@ -118,6 +120,50 @@ func MakePlan(steps []Step, f Facts) Plan {
 		}
 	}
 	return plan
+}
+
+// force makes those of the steps from index first to last run that apply to the node. It reports whether that adds any.
+func (p Plan) force(steps []Step, first, last int, node, why string) (added bool) {
+	for i := first; i <= last; i++ {
+		if !steps[i].appliesTo(node) {
+			continue
+		}
+		if p[i].Action == Skip {
+			p[i].Action, p[i].Why = Rerun, why
+			added = true
+		}
+		p[i].forced = true
+	}
+	return added
+}
+
+// forceFollowers makes all steps run that follow a running one with then = "all".
+func (p Plan) forceFollowers(steps []Step, node string) {
+	for i, s := range steps {
+		if s.Then == ThenAll && p[i].Runs() {
+			p.force(steps, i+1, len(steps)-1, node, "step "+s.Name+" runs, and has then = all")
+			return
+		}
+	}
+}
+
+// forceSpans makes each span run whole if a part of it runs. It reports whether that adds a step.
+func (p Plan) forceSpans(steps []Step, f Facts) (added bool) {
+	for first, s := range steps {
+		until := f.UsedUntil[s.Name]
+		if until == "" || !s.appliesTo(f.Node) {
+			continue
+		}
+		last := slices.IndexFunc(steps, func(other Step) bool { return other.Name == until })
+		if last < first { // it was renamed, removed or moved, so any later step may do its work now
+			last = len(steps) - 1
+		}
+		if i := slices.IndexFunc(p[first:last+1], Decision.Runs); i >= 0 {
+			why := fmt.Sprintf("step %s runs, and step %s has moved or changed the files of step %s", steps[first+i].Name, until, s.Name)
+			added = p.force(steps, first, last, f.Node, why) || added
+		}
+	}
+	return added
 }
 
 func decide(s *Step, entry Entry, recorded bool, f Facts) Decision {
@@ -139,15 +185,13 @@ func decide(s *Step, entry Entry, recorded bool, f Facts) Decision {
 	case entry.State == Failed:
 		d.Action, d.Why, d.failed = Rerun, "it failed at "+stamp(entry), same
 	case entry.State == Due:
-		d.Action, d.Why = Rerun, "an earlier step with then = all has run, and this step has not run since"
+		d.Action, d.Why = Rerun, "it had to run with another step, and has not run since"
 	default:
 		d.Action, d.Why = Skip, "completed at "+stamp(entry)
 	}
 	d.Changes = differences(entry.Attributes, attrs)
-	if d.Action == Skip {
-		if drift := drift(entry.Disk, f, s.Name); drift != "" {
-			d.Action, d.Why = Rerun, "its file was changed on disk: "+drift
-		}
+	if drift := f.Drift[s.Name]; d.Action == Skip && drift != "" {
+		d.Action, d.Why = Rerun, "its file was changed on disk: "+drift
 	}
 	return d
 }
@@ -184,12 +228,9 @@ func short(value string) string {
 	return value
 }
 
-// drift describes how a file differs from what was written, or returns "" if it is unchanged.
-func drift(was *Disk, f Facts, name string) string {
-	is, looked := f.Disk[name]
+// drift describes how a file differs from what was written, or returns "" if it is unchanged. is is nil for a missing file.
+func drift(was, is *Disk) string {
 	switch {
-	case was == nil || !looked:
-		return ""
 	case is == nil:
 		return "it is missing"
 	case is.Sum == "":

@@ -30,7 +30,7 @@ const (
 	Started  = "started"  // no result is recorded yet
 	Finished = "finished" // succeeded
 	Failed   = "failed"   // all attempts failed
-	Due      = "due"      // finished, but must run again after an earlier step
+	Due      = "due"      // finished, but must run again with another step
 )
 
 // Entry is the stored state of one step.

@@ -35,22 +35,31 @@ const (
 	grace = 5 * time.Second
 )
 
-// runShell runs the commands once. It returns after the shell has exited and the rest of its process group has been
-// killed, or with ErrHeld if the shell is still blocked in the kernel after SIGKILL. Secrets are redacted from the
-// error.
+// runShell runs the text of a step once.
 func runShell(ctx context.Context, node string, s *Step, g runInputs) error {
-	sh := s.Shell
-	script, err := memfd(sh.text())
+	script, err := memfd(s.Shell.text())
 	if err != nil {
 		return err
 	}
 	defer func() { _ = script.Close() }() // in memory
+	interpreter := s.Shell.Interpreter
+	if len(interpreter) == 0 {
+		interpreter = []string{shellPath, "-eu"}
+	}
+	return runCommand(ctx, node, s, g, slices.Concat(interpreter, []string{"/dev/fd/3"}), script)
+}
+
+// runCommand runs args for a step. script, which may be nil, becomes its descriptor 3. It returns after the command has exited
+// and the rest of its process group has been killed, or with ErrHeld if the command is still blocked in the kernel after
+// SIGKILL. Secrets are redacted from the error.
+func runCommand(ctx context.Context, node string, s *Step, g runInputs, args []string, script *os.File) error {
+	sh := s.Shell
 	who, err := credentials(sh.User)
 	if err != nil {
 		return err
 	}
 	out := newOutput(g)
-	cmd := exec.Command(shellPath, "-eu", "/dev/fd/3") // CommandContext would not kill the whole process group
+	cmd := exec.Command(args[0], args[1:]...) // CommandContext would not kill the whole process group
 	cmd.ExtraFiles = []*os.File{script}
 	if g.lock != nil {
 		cmd.ExtraFiles = append(cmd.ExtraFiles, g.lock)
@@ -68,7 +77,7 @@ func runShell(ctx context.Context, node string, s *Step, g runInputs) error {
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Credential: who.credential}
 	resident.Prefetch(cmd)
 	if err := cmd.Start(); err != nil {
-		return fmt.Errorf("start %s: %w", shellPath, err)
+		return fmt.Errorf("start %s: %w", args[0], err)
 	}
 	return wait(ctx, cmd, sh.validExitCodes(), out)
 }

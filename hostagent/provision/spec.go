@@ -22,16 +22,16 @@ func FromSpec(steps []agentapi.Step, secrets agentapi.Secrets) ([]Step, error) {
 	for i, s := range steps {
 		p := parser{at: agentapi.PartProvision + "." + cmp.Or(s.Name, strconv.Itoa(i)), secrets: secrets}
 		step := Step{
-			Name: s.Name, Only: s.Only, Except: s.Except, Retries: s.Retries, Then: s.Then,
+			Name: s.Name, Only: s.Only, Except: s.Except, Retries: s.Retries, Then: s.Then, SHA256: s.SHA256,
 			PauseBefore: p.duration("pause_before", s.PauseBefore), Timeout: p.duration("timeout", s.Timeout), Backoff: p.duration("backoff", s.Backoff),
 		}
 		if f := s.File; f != nil {
-			step.File = &File{Path: f.Path, Content: f.Content, Template: f.Template, Owner: f.Owner, Group: f.Group,
+			step.File = &File{Path: f.Path, Content: f.Content, Template: f.Template, Source: f.Source, Owner: f.Owner, Group: f.Group,
 				Mode: p.mode("file.mode", f.Mode), Vars: p.values("file.secret_vars", f.Vars, f.SecretVars)}
 		}
 		if sh := s.Shell; sh != nil {
-			step.Shell = &Shell{Inline: sh.Inline, Script: sh.Script, User: sh.User, Dir: sh.Dir, ValidExitCodes: sh.ValidExitCodes,
-				Env: p.values("shell.secret_env", sh.Env, sh.SecretEnv)}
+			step.Shell = &Shell{Inline: sh.Inline, Script: sh.Script, Scripts: sh.Scripts, Interpreter: sh.Interpreter,
+				User: sh.User, Dir: sh.Dir, ValidExitCodes: sh.ValidExitCodes, Env: p.values("shell.secret_env", sh.Env, sh.SecretEnv)}
 		}
 		if p.err != nil {
 			return nil, p.err

@@ -16,6 +16,7 @@ import (
 	"time"
 	"unicode/utf8"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision/upload"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -39,6 +40,8 @@ type Step struct {
 
 	File  *File
 	Shell *Shell
+	// SHA256 identifies the upload of a step with a source or with scripts. See package upload.
+	SHA256 string
 }
 
 // ThenAll is the only valid non-empty value of Step.Then.
@@ -63,19 +66,26 @@ type File struct {
 	Content  string
 	Template string
 	Vars     map[string]Value
+	// Source, the third alternative, is the sender's path of an uploaded file or directory.
+	Source string
 	// Owner and Group are names or numeric IDs. They default to those of the agent.
 	Owner, Group string
 	Mode         fs.FileMode // permissions; 0 is DefaultMode, or SecretMode
 }
 
-// Shell describes commands for /bin/sh -eu. Their environment consists of PATH, LANG, HOME, USER, HOLDFAST_NODE,
+// Shell describes commands. Their environment consists of PATH, LANG, HOME, USER, HOLDFAST_NODE,
 // HOLDFAST_STEP and Env. Standard input is empty.
 type Shell struct {
 	Inline []string // commands, one per line
 	Script string   // a script instead of Inline; a #! line is ignored
-	Env    map[string]Value
-	User   string // defaults to the agent's user
-	Dir    string // working directory; empty is /
+	// Scripts, the third alternative, are the sender's paths of uploaded scripts, which run in order.
+	Scripts []string
+	// Interpreter is the program, with its arguments, that gets the path of the commands. The default is /bin/sh -eu, and
+	// for Scripts their #! line.
+	Interpreter []string
+	Env         map[string]Value
+	User        string // defaults to the agent's user
+	Dir         string // working directory; empty is /
 	// ValidExitCodes are the exit codes that mean success. The default is 0.
 	ValidExitCodes []int
 }
@@ -115,6 +125,13 @@ func (v Value) MarshalText() ([]byte, error) { return []byte(v.String()), nil }
 // appliesTo reports whether the step is for a node.
 func (s *Step) appliesTo(node string) bool {
 	return (len(s.Only) == 0 || slices.Contains(s.Only, node)) && !slices.Contains(s.Except, node)
+}
+
+func (s *Step) uploads() bool {
+	if s.File != nil {
+		return s.File.Source != ""
+	}
+	return len(s.Shell.Scripts) > 0
 }
 
 func (s *Step) timeout() time.Duration { return cmp.Or(s.Timeout, DefaultTimeout) }
@@ -201,8 +218,8 @@ func Validate(steps []Step) error {
 	seen := map[string]bool{}
 	for i := range steps {
 		s := &steps[i]
-		if !stepRE.MatchString(s.Name) {
-			return bad(fmt.Sprintf("provision.%d.name", i), s.Name, "not a valid name", "Use up to 64 letters, digits, dots, dashes and underscores.")
+		if e := checkName(fmt.Sprintf("provision.%d.name", i), s.Name); e != nil {
+			return e
 		}
 		if seen[s.Name] {
 			return bad("provision."+s.Name+".name", s.Name, "listed twice", "Give each step a unique name, which identifies its record on the host.")
@@ -211,6 +228,13 @@ func Validate(steps []Step) error {
 		if e := s.check("provision." + s.Name); e != nil {
 			return e
 		}
+	}
+	return nil
+}
+
+func checkName(field, name string) *problem.Cause {
+	if !stepRE.MatchString(name) {
+		return bad(field, name, "not a valid name", "Use up to 64 letters, digits, dots, dashes and underscores.")
 	}
 	return nil
 }
@@ -233,6 +257,10 @@ func (s *Step) check(at string) *problem.Cause {
 		return bad(at+".then", s.Then, "unknown value", "Use all, or omit it.")
 	case (s.File == nil) == (s.Shell == nil):
 		return bad(at, s.Name, "exactly one of file and shell is required", "Specify one of them.")
+	case s.uploads() && !upload.IsSum(s.SHA256):
+		return bad(at+".sha256", s.SHA256, "not the hash of an upload", "Apply the steps with Terraform or with holdfast, which upload the files.")
+	case !s.uploads() && s.SHA256 != "":
+		return bad(at+".sha256", s.SHA256, "the step has neither source nor scripts", "Omit it.")
 	case s.File != nil:
 		return s.File.check(at + ".file")
 	}
@@ -240,8 +268,11 @@ func (s *Step) check(at string) *problem.Cause {
 }
 
 func (f *File) check(at string) *problem.Cause {
-	if !cleanPath(f.Path) {
-		return bad(at+".path", f.Path, "not a clean absolute path", "Use an absolute path without . or .. elements or a trailing slash.")
+	if !cleanPath(f.Path) && (f.Source == "" || !directoryPath(f.Path)) {
+		return bad(at+".path", f.Path, "not a clean absolute path", "Use an absolute path without . or .. elements. Only with a source may it end in a slash.")
+	}
+	if f.Source != "" && f.Content+f.Template != "" {
+		return bad(at+".source", f.Source, "cannot be combined with content or template", "Specify only one of them.")
 	}
 	if f.Content != "" && f.Template != "" {
 		return bad(at+".template", "…", "cannot be combined with content", "Specify only one of them.")
@@ -250,7 +281,7 @@ func (f *File) check(at string) *problem.Cause {
 		return bad(at+".vars", strings.Join(slices.Sorted(maps.Keys(f.Vars)), ","), "no template is set", "Specify a template, or omit the variables.")
 	}
 	if len(f.Content) > maxText || len(f.Template) > maxText {
-		return bad(at+".content", fmt.Sprintf("%d bytes", max(len(f.Content), len(f.Template))), fmt.Sprintf("more than %d", maxText), "Download large files in a shell step.")
+		return bad(at+".content", fmt.Sprintf("%d bytes", max(len(f.Content), len(f.Template))), fmt.Sprintf("more than %d", maxText), "Upload it with source.")
 	}
 	for name, id := range map[string]string{"owner": f.Owner, "group": f.Group} {
 		if id != "" && !userRE.MatchString(id) {
@@ -273,9 +304,22 @@ func cleanPath(p string) bool {
 	return filepath.IsAbs(p) && filepath.Clean(p) == p && p != "/" && !strings.ContainsRune(p, 0)
 }
 
+// directoryPath reports whether p is the root, or a clean path with a final slash.
+func directoryPath(p string) bool {
+	dir, ok := strings.CutSuffix(p, "/")
+	return ok && (dir == "" || cleanPath(dir))
+}
+
 func (sh *Shell) check(at string) *problem.Cause {
-	if (len(sh.Inline) == 0) == (sh.Script == "") {
-		return bad(at+".inline", "…", "exactly one of inline and script is required", "Specify one of them.")
+	given := slices.DeleteFunc([]int{len(sh.Inline), len(sh.Script), len(sh.Scripts)}, func(n int) bool { return n == 0 })
+	if len(given) != 1 {
+		return bad(at+".inline", "…", "exactly one of inline, script and scripts is required", "Specify one of them, and do not leave it empty.")
+	}
+	if slices.Contains(sh.Scripts, "") {
+		return bad(at+".scripts", "", "not the path of a script", "Remove it from the list.")
+	}
+	if len(sh.Interpreter) > 0 && !cleanPath(sh.Interpreter[0]) {
+		return bad(at+".interpreter", sh.Interpreter[0], "not a clean absolute path", `List the program and its arguments, such as ["/bin/bash", "-e"].`)
 	}
 	if text := sh.text(); len(text) > maxText || !utf8.ValidString(text) || strings.ContainsRune(text, 0) {
 		return bad(at+".script", fmt.Sprintf("%d bytes", len(text)), "not text of at most 1 MiB", "Keep large data in files.")

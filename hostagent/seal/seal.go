@@ -30,6 +30,7 @@ var own = []string{
 	"var/log/journal/*",
 	"var/lib/dhcp/*.leases",
 	"run/holdfast-image",
+	"var/lib/holdfast-image",
 }
 
 // machineID is truncated, as machine-id(5) prescribes for images. systemd fills it at first boot.

@@ -1,0 +1,329 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+//go:build linux
+
+package upload
+
+import (
+	"bufio"
+	"bytes"
+	"context"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"strings"
+
+	"golang.org/x/sys/unix"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/capacity"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
+)
+
+// Inbox is the directory in which the files of one step wait until it runs. It has no lock, because a transfer whose
+// sender has vanished would hold it. A call of Receive may make concurrent calls fail, but never makes them use a wrong content.
+type Inbox string
+
+const (
+	manifestName   = "manifest"
+	incomingPrefix = "incoming-"
+	receivedPrefix = "received-"
+
+	// reserve is the space that an upload leaves free for the machine's logs and records.
+	reserve = 64 << 20
+)
+
+// ErrNotUploaded is wrapped in the error of a step whose files have not reached the machine.
+var ErrNotUploaded = errors.New("its files have not been uploaded")
+
+// Receive stores the files of a stream durably. It returns the indexes of those that are still missing, because they are
+// neither in the inbox nor at the destination. If it fails, the files that have arrived whole are kept.
+func (in Inbox) Receive(ctx context.Context, stream io.Reader, to Destination) (missing []int, err error) {
+	r := bufio.NewReaderSize(stream, bufferSize)
+	m, encoded, err := readManifest(r)
+	if err != nil {
+		return nil, err
+	}
+	if err := in.open(m, encoded); err != nil {
+		return nil, err
+	}
+	if _, err := r.Peek(1); !errors.Is(err, io.EOF) {
+		if err := in.store(func(b *batch) error { return b.addStream(ctx, m, r) }); err != nil {
+			return nil, err
+		}
+	}
+	missing, err = in.lacking(ctx, m, to)
+	if err != nil || len(missing) == 0 {
+		return nil, err
+	}
+	_, free, err := capacity.Disk(string(in))
+	if needed := m.bytesOf(missing) + reserve; err == nil && needed > free {
+		return nil, &problem.Cause{What: "the upload does not fit on the machine",
+			Why: fmt.Sprintf("it needs %s in %s, which has %s free", mebibytes(needed), in, mebibytes(free)), Next: "Free some space, or use a larger boot disk."}
+	}
+	return missing, err
+}
+
+// open makes m the inbox's manifest, and deletes what it does not need.
+func (in Inbox) open(m Manifest, encoded []byte) error {
+	if err := (vfs.OS{}).MkdirAll(string(in)); err != nil {
+		return err
+	}
+	unfinished, err := in.batches(incomingPrefix)
+	if err != nil {
+		return err
+	}
+	for _, dir := range unfinished {
+		if err := os.RemoveAll(dir); err != nil {
+			return err
+		}
+	}
+	name := filepath.Join(string(in), manifestName)
+	if had, err := os.ReadFile(name); err == nil && bytes.Equal(had, encoded) {
+		return nil
+	}
+	unneeded, err := in.stored()
+	if err != nil {
+		return err
+	}
+	for _, e := range m {
+		delete(unneeded, e.Content)
+	}
+	for _, file := range unneeded {
+		if err := os.Remove(file); err != nil {
+			return err
+		}
+	}
+	return vfs.WriteFileAtomic(vfs.OS{}, name, encoded)
+}
+
+// manifest returns the manifest with the given sum.
+func (in Inbox) manifest(sum string) (Manifest, error) {
+	f, err := os.Open(filepath.Join(string(in), manifestName))
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, ErrNotUploaded
+	}
+	if err != nil {
+		return nil, err
+	}
+	defer func() { _ = f.Close() }() // read only
+	m, encoded, err := readManifest(f)
+	if err == nil && sumOf(encoded) != sum {
+		return nil, ErrNotUploaded
+	}
+	return m, err
+}
+
+func (in Inbox) batches(prefix string) (dirs []string, err error) {
+	entries, err := os.ReadDir(string(in))
+	for _, e := range entries {
+		if strings.HasPrefix(e.Name(), prefix) {
+			dirs = append(dirs, filepath.Join(string(in), e.Name()))
+		}
+	}
+	return dirs, err
+}
+
+// stored returns the paths of the files in the inbox, by their sums.
+func (in Inbox) stored() (map[string]string, error) {
+	dirs, err := in.batches(receivedPrefix)
+	if err != nil {
+		return nil, err
+	}
+	all := map[string]string{}
+	for _, dir := range dirs {
+		entries, err := os.ReadDir(dir)
+		if err != nil {
+			return nil, err
+		}
+		for _, e := range entries {
+			all[e.Name()] = dir + "/" + e.Name()
+		}
+	}
+	return all, nil
+}
+
+// lacking returns the indexes of the files that the machine does not have, one for each content.
+func (in Inbox) lacking(ctx context.Context, m Manifest, to Destination) (missing []int, err error) {
+	stored, err := in.stored()
+	if err != nil {
+		return nil, err
+	}
+	t := to.tree(m)
+	defer t.close()
+	listed := map[string]bool{}
+	for i, e := range m {
+		if e.Kind != File || stored[e.Content] != "" || listed[e.Content] {
+			continue
+		}
+		_, has, err := t.holds(ctx, e)
+		if err != nil {
+			return nil, err
+		}
+		if !has {
+			listed[e.Content] = true
+			missing = append(missing, i)
+		}
+	}
+	return missing, nil
+}
+
+// Complete copies the files into the inbox that were not sent because the destination has them. An earlier step may then
+// delete or change the destination. It does nothing if the inbox is not for the manifest with the given sum.
+func (in Inbox) Complete(ctx context.Context, sum string, to Destination) error {
+	m, err := in.manifest(sum)
+	if errors.Is(err, ErrNotUploaded) { // Place reports it
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	stored, err := in.stored()
+	if err != nil {
+		return err
+	}
+	t := to.tree(m)
+	defer t.close()
+	return in.store(func(b *batch) error {
+		for _, e := range m {
+			if e.Kind != File || stored[e.Content] != "" || b.has[e.Content] {
+				continue
+			}
+			if err := b.addFrom(ctx, t, e); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// Files returns the paths in the inbox of all files of the manifest with the given sum, in its order.
+func (in Inbox) Files(sum string) (paths []string, err error) {
+	m, err := in.manifest(sum)
+	if err != nil {
+		return nil, err
+	}
+	stored, err := in.stored()
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range m {
+		if stored[e.Content] == "" {
+			return nil, ErrNotUploaded
+		}
+		paths = append(paths, stored[e.Content])
+	}
+	return paths, nil
+}
+
+// A batch is files that become durable together, because a sync for each would take far longer than their transfer.
+type batch struct {
+	dir    string
+	copier copier
+	has    map[string]bool
+}
+
+// store adds the files to the inbox that fill has added to a batch, even if it then fails.
+func (in Inbox) store(fill func(*batch) error) error {
+	dir, err := os.MkdirTemp(string(in), incomingPrefix)
+	if err != nil {
+		return err
+	}
+	d, err := os.Open(dir)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = d.Close() }() // read only
+	b := &batch{dir: dir, copier: newCopier(), has: map[string]bool{}}
+	failure := fill(b)
+	if len(b.has) == 0 {
+		return errors.Join(failure, os.RemoveAll(dir))
+	}
+	if err := syncFileSystem(d); err != nil {
+		return errors.Join(failure, err, os.RemoveAll(dir))
+	}
+	name := receivedPrefix + strings.TrimPrefix(filepath.Base(dir), incomingPrefix)
+	return errors.Join(failure, os.Rename(dir, filepath.Join(string(in), name)), vfs.OS{}.SyncDir(string(in)))
+}
+
+func syncFileSystem(f *os.File) error {
+	if err := unix.Syncfs(int(f.Fd())); err != nil {
+		return fmt.Errorf("sync the file system of %s: %w", f.Name(), err)
+	}
+	return nil
+}
+
+func (b *batch) addStream(ctx context.Context, m Manifest, r io.Reader) error {
+	for {
+		var i uint32
+		err := binary.Read(r, binary.BigEndian, &i)
+		switch {
+		case errors.Is(err, io.EOF):
+			return nil
+		case err != nil:
+			return fmt.Errorf("read the upload: %w", err)
+		case int64(i) >= int64(len(m)) || m[i].Kind != File:
+			return fmt.Errorf("entry %d of the upload is not a file", i)
+		}
+		if err := b.add(ctx, m[i], r); err != nil {
+			return err
+		}
+	}
+}
+
+// addFrom adds a file from the destination, if that has it.
+func (b *batch) addFrom(ctx context.Context, t *tree, e Entry) error {
+	_, has, err := t.holds(ctx, e)
+	if err != nil || !has {
+		return err
+	}
+	f, err := t.open(e.Name)
+	if err != nil {
+		return err
+	}
+	defer func() { _ = f.Close() }() // read only
+	return b.add(ctx, e, f)
+}
+
+// add reads the content of a file from r, and keeps it only if it matches its entry.
+func (b *batch) add(ctx context.Context, e Entry, r io.Reader) error {
+	name := b.dir + "/" + e.Content
+	fd, err := unix.Open(name, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600) // os.OpenFile makes five more system calls
+	if err != nil {
+		return &fs.PathError{Op: "create", Path: name, Err: err}
+	}
+	f := os.NewFile(uintptr(fd), name)
+	sum, err := b.copier.sum(ctx, &writeback{file: f}, r, e.Size)
+	if err == nil && sum != e.Content {
+		err = &problem.Cause{What: fmt.Sprintf("the file %q of the upload is refused", e.Name), Why: "it has changed since it was hashed", Next: "Plan again, and apply the new plan."}
+	}
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(name))
+	}
+	b.has[e.Content] = true
+	return nil
+}
+
+// A writeback makes the disk write a large file while the rest arrives, so that the final sync is short.
+type writeback struct {
+	file             *os.File
+	written, started int64
+}
+
+const writebackSize = 8 << 20
+
+// Write implements io.Writer.
+func (w *writeback) Write(p []byte) (int, error) {
+	n, err := w.file.Write(p)
+	w.written += int64(n)
+	if w.written-w.started >= writebackSize {
+		_ = unix.SyncFileRange(int(w.file.Fd()), w.started, w.written-w.started, unix.SYNC_FILE_RANGE_WRITE) // the final sync reports a failure
+		w.started = w.written
+	}
+	return n, err
+}
