@@ -206,7 +206,7 @@ output "unset" { value = try(holdfast_cluster.c.provision[0].name, null) == null
 		{Config: config(secret), ConfigPlanChecks: expect(hidesEnv)},
 		{Config: config(unified), ConfigPlanChecks: expect(plancheck.ExpectSensitiveValue(cluster, step.AtMapKey("file").AtMapKey("content")))},
 		{Config: config(unknown+"\n"+vanishes) + source, Check: resource.TestCheckResourceAttr(cluster, "provision.0.shell.env.T", "t")},
-		{Config: config(`provision = [{ name = "a", file = { path = "/a", source = "a.txt" } }]`), ExpectError: regexp.MustCompile(`provision\[0\].file has no key "source"`)},
+		{Config: config(`provision = [{ name = "a", file = { path = "/a", destination = "a.txt" } }]`), ExpectError: regexp.MustCompile(`provision\[0\].file has no key "destination"`)},
 		{Config: config(`raft_logstore = { wal = { segment_size_mb = "large" } }`), ExpectError: regexp.MustCompile(`a number is\s+required`)},
 		{Config: config(fmt.Sprintf(ignoring, "info"))},
 		{Config: config(fmt.Sprintf(ignoring, "debug")), ConfigPlanChecks: unchanged},

@@ -19,6 +19,7 @@ func Commands() command.Set {
 		"devices":              devicesCommand,
 		"image":                {Synopsis: "Prepare this machine to be captured as an image", Help: imageHelp},
 		"image prepare":        imagePrepareCommand,
+		"image receive":        imageReceiveCommand,
 		"image seal":           imageSealCommand,
 		"provision":            provisionCommand,
 	}

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"io"
 	"os"
 	"path/filepath"
 	"slices"
@@ -19,22 +20,54 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision/upload"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/seal"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command/printable"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/nss"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 const imageHelp = `Prepare a machine for imaging: run the provisioning steps, then remove machine-specific data. The
-holdfast_image resource does both on a temporary machine. With another image builder, run the two
-subcommands yourself.
+holdfast_image resource does both on a temporary machine. With another image builder, run prepare and
+seal yourself.
 
   $ sudo holdfast image prepare steps.json
   $ sudo holdfast image seal -auto-approve && sudo poweroff`
 
 // imageRecord is where completed steps are recorded. It is under /run, so the record does not survive a reboot.
 const imageRecord = "/run/holdfast-image"
+
+// imageUploads is where uploaded files wait for their steps. They would not fit into /run, and steps often empty /tmp.
+const imageUploads = "/var/lib/holdfast-image"
+
+func imageHost() *provision.Host {
+	host := provision.NewHost(imageRecord, "image")
+	host.Uploads = imageUploads
+	return host
+}
+
+var imageReceiveCommand = command.Command{
+	Synopsis: "Receive the local files of an image's step",
+	Usage:    "STEP",
+	Help: `Reads the files of a step from standard input, checks them, and keeps them for image prepare.
+The holdfast_image resource runs this command on its build machine.
+
+  $ sudo holdfast image receive app`,
+	Define: func(env *command.Env, _ *flag.FlagSet) command.Action {
+		return command.WithArg("STEP", func(ctx context.Context, step string) error {
+			if err := needRoot("preparing a machine"); err != nil {
+				return err
+			}
+			missing, err := imageHost().Receive(ctx, step, "", env.Stdin)
+			if err == nil && len(missing) > 0 {
+				return fmt.Errorf("the upload of step %s lacks %s", step, plural.Count(len(missing), "file"))
+			}
+			return err
+		})
+	},
+}
 
 // stepsFile is the format of the file that image prepare reads.
 type stepsFile struct {
@@ -59,7 +92,7 @@ Example steps.json:
 	Define: func(env *command.Env, flags *flag.FlagSet) command.Action {
 		asJSON := flags.Bool("json", false, "print each event as a line of JSON")
 		return command.WithArg("STEPS.json", func(ctx context.Context, file string) error {
-			steps, err := readSteps(env, file)
+			steps, sources, err := readSteps(ctx, env, file)
 			if err != nil {
 				return err
 			}
@@ -67,7 +100,10 @@ Example steps.json:
 				return err
 			}
 			tell := func(e provision.Event) { fmt.Fprintln(env.Stdout, eventLine(e)) }
-			host := provision.NewHost(imageRecord, "image")
+			host := imageHost()
+			if err := receiveLocal(ctx, host, steps, sources); err != nil {
+				return err
+			}
 			host.Output = func(step, line string) { fmt.Fprintf(env.Stdout, "step %s | %s\n", step, printable.Text(line)) }
 			if *asJSON {
 				host.Output = func(step, line string) {
@@ -84,18 +120,39 @@ Example steps.json:
 	},
 }
 
-// readSteps reads the steps and their secrets from a file, or from standard input if file is "-".
-func readSteps(env *command.Env, file string) ([]provision.Step, error) {
+// readSteps reads the steps and their secrets from a file, or from standard input if file is "-". It also reads
+// the local files of those that have no sha256, and thus no earlier image receive.
+func readSteps(ctx context.Context, env *command.Env, file string) ([]provision.Step, upload.Sources, error) {
 	var r stepsFile
 	said, err := command.ReadDocument(env, file, &r, "the provisioning steps cannot be read", "See holdfast image prepare -help for the format.")
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	steps, err := provision.FromSpec(r.Steps, r.Secrets)
+	sources, err := upload.ReadAll(ctx, slices.DeleteFunc(slices.Clone(r.Steps), func(s agentapi.Step) bool { return s.SHA256 != "" }))
 	if err != nil {
-		return nil, said.Locate(renameStepsField(err))
+		return nil, nil, err
 	}
-	return steps, said.Locate(renameStepsField(provision.Validate(steps)))
+	steps, err := provision.FromSpec(sources.Pin(r.Steps), r.Secrets)
+	if err != nil {
+		return nil, nil, said.Locate(renameStepsField(err))
+	}
+	return steps, sources, said.Locate(renameStepsField(provision.Validate(steps)))
+}
+
+// receiveLocal gives the host the sources that are on this machine.
+func receiveLocal(ctx context.Context, host *provision.Host, steps []provision.Step, sources upload.Sources) error {
+	for _, s := range steps {
+		if sources[s.Name] == nil {
+			continue
+		}
+		to := func(ctx context.Context, stream io.Reader, _ int64) ([]int, error) {
+			return host.Receive(ctx, s.Name, "", stream)
+		}
+		if err := sources[s.Name].Send(ctx, to, func(string) {}); err != nil {
+			return fmt.Errorf("copy the files of step %s: %w", s.Name, err)
+		}
+	}
+	return nil
 }
 
 // renameStepsField rewrites the field path in a validation error from "provision.", as in a node spec, to "steps.", as in this

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agent"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision/upload"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/units"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
@@ -62,10 +63,15 @@ An empty match selects the only blank disk.`,
 			if err != nil {
 				return err
 			}
+			sources, err := upload.ReadAll(ctx, spec.Provision)
+			if err != nil {
+				return err
+			}
+			spec.Provision = sources.Pin(spec.Provision)
 			if p.dry {
 				return p.preview(ctx, spec)
 			}
-			return p.run(ctx, spec)
+			return p.run(ctx, spec, sources)
 		})
 	},
 }
@@ -140,7 +146,7 @@ func (p *provisioning) preview(ctx context.Context, spec *agentapi.Spec) error {
 	return nil
 }
 
-func (p *provisioning) run(ctx context.Context, spec *agentapi.Spec) error {
+func (p *provisioning) run(ctx context.Context, spec *agentapi.Spec, sources upload.Sources) error {
 	ctx, cancel := context.WithTimeout(ctx, p.wait)
 	defer cancel()
 	say := func(text string) { fmt.Fprintln(p.progress(), text) }
@@ -157,6 +163,14 @@ func (p *provisioning) run(ctx context.Context, spec *agentapi.Spec) error {
 	}
 	if err := i.apply(ctx, say); err != nil {
 		return err
+	}
+	for _, s := range spec.Provision {
+		if !s.Uploads() {
+			continue
+		}
+		if err := sources[s.Name].Send(ctx, upload.ToAgent(client, s), func(text string) { say("step " + s.Name + ": " + text) }); err != nil {
+			return fmt.Errorf("copy the files of step %s: %w", s.Name, err)
+		}
 	}
 	res, err := client.PutSpec(ctx, spec, nil)
 	if err != nil {

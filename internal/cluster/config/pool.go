@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config/steps"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/claim"
@@ -28,13 +29,14 @@ const (
 type Pool struct {
 	Document
 
-	ClusterLocation string `tfsdk:"location"`
-	ClusterID       string `tfsdk:"cluster_id"`
-	SecretsVersion  string `tfsdk:"provision_secrets_version"`
-	ClaimTime       string `tfsdk:"claim_time"`
-	BatchSize       int    `tfsdk:"batch_size"`
-	MaxFailures     int    `tfsdk:"max_failures"`
-	NodeTimeout     string `tfsdk:"node_timeout"`
+	ClusterLocation string            `tfsdk:"location"`
+	ClusterID       string            `tfsdk:"cluster_id"`
+	SecretsVersion  string            `tfsdk:"provision_secrets_version"`
+	Sums            map[string]string `tfsdk:"provision_sha256"`
+	ClaimTime       string            `tfsdk:"claim_time"`
+	BatchSize       int               `tfsdk:"batch_size"`
+	MaxFailures     int               `tfsdk:"max_failures"`
+	NodeTimeout     string            `tfsdk:"node_timeout"`
 }
 
 // NewPool returns a configuration with all defaults set.
@@ -89,6 +91,7 @@ func (p Pool) Spec() (spec.Cluster, error) {
 	c := p.asCluster(at.Directory)
 	c.Name = at.Cluster
 	d, err := c.Spec()
+	d.Provision = steps.WithSums(d.Provision, p.Sums)
 	d.Pool = &spec.Pool{Name: p.Name, Claim: claim.Parse(p.ClaimTime), BatchSize: p.BatchSize, MaxFailures: p.MaxFailures, NodeTimeout: timeout}
 	d.Pool.SetsFirewall = p.GCE != nil && p.GCE.ManageFirewall != nil
 	return d, err

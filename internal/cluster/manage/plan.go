@@ -9,6 +9,7 @@ import (
 	"os"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision/upload"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
@@ -63,7 +64,12 @@ func (c *Cluster) Plan(ctx context.Context) *Plan {
 		p.refuse(problem.From("The holdfast binary is missing", err, "Set binary to its path, or omit it to use the running binary."))
 		return p
 	}
-	var err error
+	sources, err := upload.ReadAll(ctx, c.Want.Provision)
+	if err != nil {
+		p.refuse(problem.From("A provisioning step cannot be planned", err, ""))
+		return p
+	}
+	c.Want.Provision = sources.Pin(c.Want.Provision) // the apply refuses other files
 	p.seen, err = c.Observe(ctx)
 	if err != nil {
 		for _, err := range run.Causes(err) {

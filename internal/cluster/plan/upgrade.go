@@ -91,11 +91,34 @@ func tooOld(lacks []string, next string) *problem.Error {
 		Why: "The binary cannot serve the cluster:\n  " + strings.Join(lacks, "\n  "), Next: next + " This step changed nothing."}
 }
 
+// uploadsSince is the first release whose agent accepts the local files of steps.
+const uploadsSince build.Release = 8
+
 // lackedBy lists the parts of a configuration that a binary does not support. Its agent would refuse them in a new spec, but
 // ignore them in the stored one. An attribute that is not an option, and that the previous release lacks, is added here.
 func lackedBy(binary build.Support, want spec.Cluster) (lacks []string) {
 	if options := unsupportedOptions(optionLifecycles, binary.Release, want.Options); len(options) > 0 {
 		lacks = append(lacks, "it does not support "+strings.Join(options, ", "))
+	}
+	return append(lacks, lackedSteps(binary, want)...)
+}
+
+// CheckSteps returns why the binary of a pool's servers cannot run the pool's steps, or nil.
+func CheckSteps(binary build.Support, pool spec.Cluster) *problem.Error {
+	lacks := lackedSteps(binary, pool)
+	if len(lacks) == 0 {
+		return nil
+	}
+	p := tooOld(lacks, "Upgrade the cluster first.")
+	p.Field = "provision"
+	return p
+}
+
+func lackedSteps(binary build.Support, want spec.Cluster) (lacks []string) {
+	for _, s := range want.Provision {
+		if binary.Release < uploadsSince && (s.Uploads() || (s.Shell != nil && len(s.Shell.Interpreter) > 0)) {
+			lacks = append(lacks, "it does not support source, scripts and interpreter, one of which the step "+s.Name+" has")
+		}
 	}
 	return lacks
 }

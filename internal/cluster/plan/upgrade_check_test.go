@@ -97,3 +97,15 @@ func TestUnsupportedOptions(t *testing.T) {
 		}
 	}
 }
+
+func TestUploadsNeedTheirRelease(t *testing.T) {
+	for _, s := range []agentapi.Step{
+		{File: &agentapi.FileStep{Source: "a"}}, {Shell: &agentapi.ShellStep{Scripts: []string{"a"}}}, {Shell: &agentapi.ShellStep{Interpreter: []string{"/bin/bash"}}},
+	} {
+		want, previous := spec.Cluster{Provision: []agentapi.Step{s}}, build.Own()
+		previous.Release = uploadsSince - 1
+		if len(lackedBy(previous, want)) != 1 || CheckSteps(previous, want) == nil || len(lackedBy(build.Own(), want)) != 0 {
+			t.Errorf("%+v %+v", s.File, s.Shell)
+		}
+	}
+}

@@ -66,6 +66,7 @@ type Apply struct {
 	Step     func(format string, args ...any)
 	reported reportedOps
 	reboots  reboots
+	sources  sources
 	soaking  soaking
 	// rebuilds is set by Rebuild.
 	rebuilds bool
@@ -107,6 +108,9 @@ func (w *Apply) gracePeriod(err error) time.Duration {
 
 // Converge acquires the cluster's lease and converges the cluster to its configuration.
 func (w *Apply) Converge(ctx context.Context) error {
+	if err := w.openSources(ctx); err != nil {
+		return err
+	}
 	ctx, done, err := w.acquireLease(ctx)
 	if err != nil {
 		return err

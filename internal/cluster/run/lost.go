@@ -114,6 +114,9 @@ func (w *Apply) repair(ctx context.Context, machines map[string]platform.Machine
 					return fmt.Errorf("node %s: the platform returned no machine for it", name)
 				}
 				spec.ReplaceStore = w.Want.Nodes[name].ReplaceStore
+				if err := w.upload(ctx, spec); err != nil {
+					return err
+				}
 				_, err := w.Platform.Node(name).Agent().PutSpec(ctx, spec, w.Secrets)
 				return err
 			},

@@ -70,6 +70,9 @@ func (w *Apply) putSpec(ctx context.Context, name string, machines map[string]pl
 	if err := w.awaitIdle(ctx, name); err != nil {
 		return err
 	}
+	if err := w.upload(ctx, spec); err != nil {
+		return err
+	}
 	if err := w.soakAfterStart(ctx, name); err != nil {
 		return err
 	}

@@ -91,7 +91,8 @@ type Pool struct {
 	// Unfinished is set by Converge to the nodes that have failed, or were postponed or not started.
 	Unfinished []string
 
-	seen plan.Observation
+	seen    plan.Observation
+	sources sources
 	// needed are the operations that follow from seen.
 	needed plan.Operations
 	// obstacles has the reasons why the platform cannot provide a node.
@@ -105,6 +106,9 @@ func (p *Pool) Prepare(ctx context.Context) error {
 	}
 	if p.Servers.Nodes[p.Servers.source].Status.Agent.Support().TooOld() {
 		return &problem.Cause{What: "the pool cannot follow its cluster", Err: plan.ErrBinaryTooOld, Next: "Upgrade the cluster first."}
+	}
+	if refused := plan.CheckSteps(p.Servers.Nodes[p.Servers.source].Status.Agent.Support(), p.Want); refused != nil {
+		return refused
 	}
 	p.seen = ObservePool(ctx, p.Platform, p.ID, p.Want)
 	if refused := plan.CheckEngines(p.Want.Location, p.seen.Nodes); refused != nil {
@@ -140,7 +144,11 @@ func (p *Pool) Prepare(ctx context.Context) error {
 }
 
 // Converge works on the nodes that need it, and fails if more of them fail than the pool tolerates. Prepare must have succeeded.
-func (p *Pool) Converge(ctx context.Context) error {
+func (p *Pool) Converge(ctx context.Context) (err error) {
+	if p.sources, err = openSources(ctx, p.Want, p.Plan); err != nil {
+		p.Unfinished = p.Want.Names()
+		return err
+	}
 	binary := sync.OnceValues(func() (string, error) { return p.Servers.binary(ctx, p.Binary) })
 	p.reconnect(ctx)
 	failed, untouched := p.schedule().run(ctx, func(ctx context.Context, name string) error {

@@ -30,7 +30,7 @@ type poolNode struct {
 
 func (p *Pool) node(name string) poolNode {
 	return poolNode{name: name, servers: p.Servers, Apply: &Apply{Platform: p.Platform, ID: p.ID, Want: p.Want.Only(name), Plan: p.approved(name),
-		Secrets: p.Secrets, Certificates: p.Certificates, Step: p.Step, made: p.seen.Machines}}
+		Secrets: p.Secrets, Certificates: p.Certificates, Step: p.Step, made: p.seen.Machines, sources: p.sources}}
 }
 
 // reconnectNode gives a node the cluster's own CA, its servers, and the pool's name and claim. The rest of its spec stays.

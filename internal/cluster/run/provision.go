@@ -96,10 +96,15 @@ func (w *Apply) dueSteps(ctx context.Context, s *agentapi.Spec, secrets agentapi
 	return names, nil
 }
 
-// start sends the harmless specs concurrently. It then runs the steps of the servers that serve nothing, one at a time and
+// start sends the harmless specs concurrently, and the local files of all other nodes, so that no transfer separates a health
+// check from the steps that it admits. It then runs the steps of the servers that serve nothing, one at a time and
 // without a health check, because the quorum may need several of them.
 func (r *rollout) start(ctx context.Context) error {
 	if err := each(ctx, r.harmless, r.send); err != nil {
+		return err
+	}
+	specs := r.apply.nodeSpecs(r.due)
+	if err := each(ctx, r.due, func(ctx context.Context, name string) error { return r.apply.upload(ctx, specs[name]) }); err != nil {
 		return err
 	}
 	if len(r.due) > 0 { // a step that fails on a new node must not reach a serving one

@@ -25,6 +25,9 @@ func (w *Apply) Rebuild(ctx context.Context, ownerID string) error {
 	if p := CheckSnapshot(w.Want); p != nil { // it may have changed since the plan
 		return p
 	}
+	if err := w.openSources(ctx); err != nil {
+		return err
+	}
 	was, err := w.Platform.Ownership(ctx, w.ID)
 	if err != nil {
 		return err

@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/steps"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -30,6 +31,11 @@ import (
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	resp.Diagnostics.Append(model.WarnOfPlainBackups(req.Config.Raw)...)
 	r.env.PinHostKeys(ctx, req.Private, &resp.Diagnostics)
+	missingFiles := steps.PlanSums(ctx, &req, resp)
+	defer func() { resp.Diagnostics.Append(missingFiles...) }() // also in a second plan, whose failure they may explain
+	if resp.Diagnostics.HasError() {
+		return
+	}
 	if req.State.Raw.IsNull() { // a new cluster: all computed attributes are unknown
 		planOmitted(ctx, &req, resp, 0)
 		r.planNew(ctx, req, resp)

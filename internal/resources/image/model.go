@@ -17,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	gcemodel "github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	stepschema "github.com/holdfastdb/terraform-provider-holdfast/internal/resources/steps"
 )
 
 type model struct {
@@ -25,6 +26,7 @@ type model struct {
 	Source    types.String `tfsdk:"source_image"`
 	DiskGB    types.Int64  `tfsdk:"disk_gb"`
 	Provision types.List   `tfsdk:"provision"`
+	Sums      types.Map    `tfsdk:"provision_sha256"`
 	Secrets   types.Map    `tfsdk:"provision_secrets"`
 	Triggers  types.Map    `tfsdk:"triggers"`
 
@@ -70,7 +72,7 @@ func known(ctx context.Context, values ...attr.Value) bool {
 
 // imageSpec returns the specification of the image, or false if part of it is not known yet.
 func (m *model) imageSpec(ctx context.Context, ds *diag.Diagnostics) (gcemodel.ImageSpec, bool) {
-	if !known(ctx, m.Name, m.Source, m.DiskGB, m.Provision, m.Triggers) {
+	if !known(ctx, m.Name, m.Source, m.DiskGB, m.Provision, m.Sums, m.Triggers) {
 		return gcemodel.ImageSpec{}, false
 	}
 	r := gcemodel.ImageSpec{Name: m.Name.ValueString(), Source: m.Source.ValueString(), SizeGB: m.DiskGB.ValueInt64(), Steps: m.steps(ctx, ds),
@@ -94,7 +96,7 @@ func (m *model) steps(ctx context.Context, ds *diag.Diagnostics) (all []agentapi
 	for _, o := range m.objects(ctx, ds) {
 		all = append(all, o.Spec())
 	}
-	return all
+	return stepschema.WithSums(all, m.Sums)
 }
 
 // objects returns the steps as they are configured.

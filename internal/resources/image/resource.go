@@ -33,6 +33,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	stepschema "github.com/holdfastdb/terraform-provider-holdfast/internal/resources/steps"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/shell"
 )
@@ -116,6 +117,8 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if req.Plan.Raw.IsNull() || r.env == nil {
 		return
 	}
+	missingFiles := stepschema.PlanSums(ctx, &req, resp)
+	resp.Diagnostics.Append(missingFiles...)
 	var m model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
 	var was types.String // the name of the existing image

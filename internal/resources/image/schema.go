@@ -58,6 +58,7 @@ func (r *Resource) Schema(ctx context.Context, _ resource.SchemaRequest, resp *r
 			Validators: []validator.Int64{int64validator.Between(minDiskGB, maxDiskGB)}},
 		"provision": steps.Attribute("Steps that run on the build machine as root, in order, after the agent and engine are installed. Any change builds a new " +
 			"image. Steps are stored in plan and state, so put secrets in `provision_secrets`."),
+		steps.SumsName: steps.SumsAttribute(),
 		"provision_secrets": schema.MapAttribute{ElementType: types.StringType, Optional: true, Sensitive: true, WriteOnly: true,
 			MarkdownDescription: "Secrets for the steps, by name, referenced in `secret_env` and `secret_vars`. They never appear in plan, state or " +
 				"process list, but a secret that a step writes to a file is in the image. Values may be ephemeral. Changing only a secret " +

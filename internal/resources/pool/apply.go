@@ -32,7 +32,9 @@ const notApplied = "The plan could not be applied to the pool"
 // Create implements resource.Resource. It takes over the nodes that the pool already has. See failed.go for a failure.
 func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
 	ds := &resp.Diagnostics
-	w := r.prepare(ctx, model.PoolOf(req.Config.Raw), nil, record{}, ds)
+	c := model.PoolOf(req.Config.Raw)
+	c.Sums = model.PoolOf(req.Plan.Raw).Sums
+	w := r.prepare(ctx, c, nil, record{}, ds)
 	if w == nil {
 		return
 	}

@@ -21,12 +21,17 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	claims "github.com/holdfastdb/terraform-provider-holdfast/internal/resources/ownership"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/steps"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
 // ModifyPlan implements resource.ResourceWithModifyPlan.
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
 	if r.env == nil {
+		return
+	}
+	missingFiles := steps.PlanSums(ctx, &req, resp)
+	if resp.Diagnostics.Append(missingFiles...); resp.Diagnostics.HasError() {
 		return
 	}
 	r.plan(ctx, req, resp)
@@ -86,6 +91,7 @@ func (r *Resource) plan(ctx context.Context, req resource.ModifyPlanRequest, res
 		return
 	}
 	c.ClaimTime = was.ClaimTime
+	c.Sums = model.PoolOf(req.Plan.Raw).Sums
 	want, err := c.Spec()
 	if err != nil {
 		ds.Append(diags.Error(problem.From("The configuration cannot be read", err, "")))

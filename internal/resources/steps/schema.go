@@ -1,8 +1,8 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package steps defines the schema of provisioning steps. The corresponding value types are in
-// internal/cluster/config/steps.
+// Package steps defines the schema of provisioning steps, and plans the hashes of their local files. The corresponding value
+// types are in internal/cluster/config/steps.
 package steps
 
 import (
@@ -40,24 +40,28 @@ func attribute(of string, more map[string]schema.Attribute) schema.Attribute {
 		"retries":      schema.Int64Attribute{Optional: true, MarkdownDescription: "Number of retries after a failure. Default `0`."},
 		"backoff":      text("Delay before the first retry. It doubles with each retry, up to a minute. Default `1s`."),
 		"then":         text("`all`: whenever this step runs, all later steps also run."),
+		"generated_by": text("An attribute of the resource that writes the step's local files, such as its `id`. While it is unknown, the plan does not read them."),
 		"file": schema.SingleNestedAttribute{
-			Optional: true, MarkdownDescription: "A file with this content. Exactly one of `file` and `shell`.",
+			Optional: true, MarkdownDescription: "Writes a file, or uploads a file or a directory. Exactly one of `file` and `shell`.",
 			Attributes: map[string]schema.Attribute{
-				"path":        schema.StringAttribute{Required: true, MarkdownDescription: "Absolute path. Missing parent directories are created."},
-				"content":     text("Content of the file, unless there is a `template`."),
+				"path":        schema.StringAttribute{Required: true, MarkdownDescription: "Absolute path. Missing parent directories are created. With `source`, a final slash means a directory to upload into."},
+				"content":     text("Content of the file. Exactly one of `source`, `content` and `template`."),
+				"source":      text("Path of a local file or directory to upload. A directory is created in `path`; with a final slash, only its content is uploaded. Plan and state have only its hash."),
 				"template":    text("Content as a Go template, with the variables as `{{.name}}`."),
 				"vars":        values("Variables of the template."),
 				"secret_vars": values("Secret template variables: maps each variable to a name in `provision_secrets`."),
 				"owner":       text("Name or UID of the file's owner. Default: root."),
 				"group":       text("Name or GID of the file's group. Default: root's group."),
-				"mode":        text("Permissions, octal. Default `0644`, with secrets `0600`."),
+				"mode":        text("Permissions, octal. Default `0644`, with secrets `0600`. By default, an uploaded file stays executable or private."),
 			},
 		},
 		"shell": schema.SingleNestedAttribute{
-			Optional: true, MarkdownDescription: "Commands for `/bin/sh -eu`. Exactly one of `file` and `shell`.",
+			Optional: true, MarkdownDescription: "Runs commands or local scripts. Exactly one of `file` and `shell`.",
 			Attributes: map[string]schema.Attribute{
-				"inline":           schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "List of commands. Exactly one of `inline` and `script`."},
-				"script":           text("A whole script."),
+				"inline":           schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "List of commands. Exactly one of `inline`, `script` and `scripts`."},
+				"script":           text("The text of a whole script."),
+				"scripts":          schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Paths of local scripts, which are uploaded and run in order. Plan and state have only their hash."},
+				"interpreter":      schema.ListAttribute{ElementType: types.StringType, Optional: true, MarkdownDescription: "Absolute path and arguments of the program that runs them. Default: `[\"/bin/sh\", \"-eu\"]`; for `scripts`, their `#!` line or `/bin/sh`."},
 				"env":              values("Environment of the commands, in addition to PATH, LANG, HOME, USER, HOLDFAST_NODE and HOLDFAST_STEP."),
 				"secret_env":       values("Secret environment variables: maps each variable to a name in `provision_secrets`."),
 				"user":             text("User that runs them. Default: root."),

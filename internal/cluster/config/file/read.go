@@ -123,6 +123,9 @@ func Parse(text []byte, dir string) (*Cluster, error) {
 	if d.Binary != "" && !filepath.IsAbs(d.Binary) {
 		d.Binary = filepath.Join(dir, d.Binary)
 	}
+	for _, s := range d.Provision {
+		s.Resolve(dir)
+	}
 	c := &Cluster{Secrets: spec.WithEngineSecrets(d.Secrets, d.GossipKey, d.DNSToken), Certificates: d.Certificates}
 	if len(f.problems) == 0 {
 		f.check(&d, c)

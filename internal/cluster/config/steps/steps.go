@@ -9,6 +9,8 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 
@@ -36,12 +38,15 @@ type (
 		Then        *string `tfsdk:"then"`
 		File        *File   `tfsdk:"file"`
 		Shell       *Shell  `tfsdk:"shell"`
+		// GeneratedBy only postpones the reading of the local files, while Terraform does not know it.
+		GeneratedBy *string `tfsdk:"generated_by"`
 	}
-	// File is a step that writes a file.
+	// File is a step that writes a file, or uploads a file or a directory.
 	File struct {
 		Path       string            `tfsdk:"path"`
 		Content    *string           `tfsdk:"content"`
 		Template   *string           `tfsdk:"template"`
+		Source     *string           `tfsdk:"source"`
 		Vars       map[string]string `tfsdk:"vars"`
 		SecretVars map[string]string `tfsdk:"secret_vars"`
 		Owner      *string           `tfsdk:"owner"`
@@ -52,6 +57,8 @@ type (
 	Shell struct {
 		Inline         []string          `tfsdk:"inline"`
 		Script         *string           `tfsdk:"script"`
+		Scripts        []string          `tfsdk:"scripts"`
+		Interpreter    []string          `tfsdk:"interpreter"`
 		Env            map[string]string `tfsdk:"env"`
 		SecretEnv      map[string]string `tfsdk:"secret_env"`
 		User           *string           `tfsdk:"user"`
@@ -60,18 +67,19 @@ type (
 	}
 )
 
-// Spec converts the step to the agent's format.
+// Spec converts the step to the agent's format. It lacks the hash of its local files; see [WithSums].
 func (o Object) Spec() agentapi.Step {
 	s := agentapi.Step{
 		Name: o.Name, PauseBefore: deref(o.PauseBefore), Timeout: deref(o.Timeout),
 		Retries: int(deref(o.Retries)), Backoff: deref(o.Backoff), Then: deref(o.Then),
 	}
 	if f := o.File; f != nil {
-		s.File = &agentapi.FileStep{Path: f.Path, Content: deref(f.Content), Template: deref(f.Template),
+		s.File = &agentapi.FileStep{Path: f.Path, Content: deref(f.Content), Template: deref(f.Template), Source: deref(f.Source),
 			Vars: f.Vars, SecretVars: f.SecretVars, Owner: deref(f.Owner), Group: deref(f.Group), Mode: deref(f.Mode)}
 	}
 	if sh := o.Shell; sh != nil {
-		s.Shell = &agentapi.ShellStep{Inline: sh.Inline, Script: deref(sh.Script), Env: sh.Env, SecretEnv: sh.SecretEnv, User: deref(sh.User), Dir: deref(sh.Dir)}
+		s.Shell = &agentapi.ShellStep{Inline: sh.Inline, Script: deref(sh.Script), Scripts: sh.Scripts, Interpreter: sh.Interpreter,
+			Env: sh.Env, SecretEnv: sh.SecretEnv, User: deref(sh.User), Dir: deref(sh.Dir)}
 		for _, c := range sh.ValidExitCodes {
 			s.Shell.ValidExitCodes = append(s.Shell.ValidExitCodes, int(c))
 		}
@@ -93,19 +101,61 @@ func Of(s agentapi.Step) OnNode {
 		Retries: nilIfEqual(int64(s.Retries), 0), Backoff: nilIfEqual(s.Backoff, ""), Then: nilIfEqual(s.Then, ""),
 	}
 	if f := s.File; f != nil {
-		o.File = &File{Path: f.Path, Content: nilIfEqual(f.Content, ""), Template: nilIfEqual(f.Template, ""),
+		o.File = &File{Path: f.Path, Content: nilIfEqual(f.Content, ""), Template: nilIfEqual(f.Template, ""), Source: nilIfEqual(f.Source, ""),
 			Vars: f.Vars, SecretVars: f.SecretVars, Owner: nilIfEqual(f.Owner, ""), Group: nilIfEqual(f.Group, ""), Mode: nilIfEqual(f.Mode, "")}
-		if f.Template == "" {
+		if f.Template == "" && f.Source == "" {
 			o.File.Content = new(f.Content) // even if it is empty
 		}
 	}
 	if sh := s.Shell; sh != nil {
-		o.Shell = &Shell{Inline: sh.Inline, Script: nilIfEqual(sh.Script, ""), Env: sh.Env, SecretEnv: sh.SecretEnv, User: nilIfEqual(sh.User, ""), Dir: nilIfEqual(sh.Dir, "")}
+		o.Shell = &Shell{Inline: sh.Inline, Script: nilIfEqual(sh.Script, ""), Scripts: sh.Scripts, Interpreter: sh.Interpreter,
+			Env: sh.Env, SecretEnv: sh.SecretEnv, User: nilIfEqual(sh.User, ""), Dir: nilIfEqual(sh.Dir, "")}
 		for _, c := range sh.ValidExitCodes {
 			o.Shell.ValidExitCodes = append(o.Shell.ValidExitCodes, int64(c))
 		}
 	}
 	return OnNode{Object: o, Only: s.Only, Except: s.Except}
+}
+
+// WithSums returns a copy of steps in which those that upload have the hashes of their local files. sums has them by name.
+func WithSums(steps []agentapi.Step, sums map[string]string) []agentapi.Step {
+	steps = slices.Clone(steps)
+	for i, s := range steps {
+		if s.Uploads() {
+			steps[i].SHA256 = sums[s.Name]
+		}
+	}
+	return steps
+}
+
+// Sums is the inverse of [WithSums]. It returns nil if no step uploads.
+func Sums(steps []agentapi.Step) map[string]string {
+	sums := map[string]string{}
+	for _, s := range steps {
+		if s.Uploads() {
+			sums[s.Name] = s.SHA256
+		}
+	}
+	if len(sums) == 0 {
+		return nil
+	}
+	return sums
+}
+
+// Resolve makes the relative paths of the step's local files relative to dir. It does not clean them, because a final slash
+// has a meaning.
+func (o Object) Resolve(dir string) {
+	resolve := func(path *string) {
+		if *path != "" && !filepath.IsAbs(*path) {
+			*path = dir + string(filepath.Separator) + *path
+		}
+	}
+	if o.File != nil && o.File.Source != nil {
+		resolve(o.File.Source)
+	}
+	for i := range deref(o.Shell).Scripts {
+		resolve(&o.Shell.Scripts[i])
+	}
 }
 
 // secretNames returns the secrets that a step references, keyed by the referencing attribute.
@@ -157,24 +207,39 @@ func Problems(steps []agentapi.Step, nodes, secrets []string) []problem.Error {
 	}
 	if b, err := json.Marshal(steps); err == nil && len(b) > maxSteps {
 		all = append(all, problem.Error{Field: "provision", What: "The provisioning steps are too large", Why: fmt.Sprintf("the steps have %d bytes in total, and the limit is %d", len(b), maxSteps),
-			Next: "Fetch large files in a shell step."})
+			Next: "Upload large files with source."})
 	}
-	checked, err := provision.FromSpec(steps, nil)
+	placeholders := map[string]string{} // local files are read only by a plan
+	for _, s := range steps {
+		placeholders[s.Name] = strings.Repeat("0", 64)
+	}
+	checked, err := provision.FromSpec(WithSums(steps, placeholders), nil)
 	if err == nil {
 		err = provision.Validate(checked)
 	}
 	return append(all, problemsOf(steps, err)...)
 }
 
-// Problems reports what the agent's format cannot show: a file without content, which would be emptied. index is the
-// step's position.
+// scriptPathRE matches the relative path of a script, which is what script means in Packer.
+var scriptPathRE = regexp.MustCompile(`^[\w.-]+/[\w./-]+\.(sh|bash|py)$`)
+
+// Problems reports what the agent's format cannot show: a file without content, which would be emptied, and a path in place
+// of the text of a script. index is the step's position.
 func (o Object) Problems(index int) []problem.Error {
-	if o.File == nil || o.Shell != nil || o.File.Content != nil || o.File.Template != nil {
-		return nil
+	at := fmt.Sprintf("provision.%d.", index)
+	f, sh := deref(o.File), deref(o.Shell)
+	switch {
+	case (o.File == nil) == (o.Shell == nil): // the agent's check reports it
+	case o.File != nil && f.Content == nil && f.Template == nil && deref(f.Source) == "":
+		return []problem.Error{{Field: at + "file", What: "The file has no content",
+			Why:  fmt.Sprintf("the step %s sets none of source, content and template", o.Name),
+			Next: `Set one of them. For an empty file, set content = "".`}}
+	case sh.Dir == nil && scriptPathRE.MatchString(deref(sh.Script)):
+		return []problem.Error{{Field: at + "shell.script", What: "The script is a path",
+			Why:  fmt.Sprintf("the step %s: script is the text of a script, and uploads nothing", o.Name),
+			Next: "Put the path of a local script into the list scripts. To run one that is on the machine, use inline."}}
 	}
-	return []problem.Error{{Field: fmt.Sprintf("provision.%d.file", index), What: "The file has no content",
-		Why:  fmt.Sprintf("the step %s sets neither content nor template", o.Name),
-		Next: `Set one of them. For an empty file, set content = "".`}}
+	return nil
 }
 
 // Unparsable reports the first duration or file mode that cannot be parsed. Unlike Problems, it accepts steps whose

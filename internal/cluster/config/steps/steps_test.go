@@ -35,9 +35,14 @@ func TestProblems(t *testing.T) {
 		"secret and plain": {steps: []agentapi.Step{shell(same), file(func(f *agentapi.FileStep) {
 			f.Vars, f.SecretVars = map[string]string{"token": "x"}, map[string]string{"token": "t"}
 		})}, want: []string{`provision.1.file.secret_vars.token: that is not a secret also exists`}},
-		"two of one name":    {steps: []agentapi.Step{shell(same), shell(same)}, want: []string{"provision.1.name: "}},
-		"an invalid timeout": {steps: []agentapi.Step{shell(func(s *agentapi.Step) { s.Timeout = "soon" })}, want: []string{"provision.0.timeout: "}},
-		"an invalid mode":    {steps: []agentapi.Step{file(func(f *agentapi.FileStep) { f.Mode = "rw" })}, want: []string{"provision.0.file.mode: "}},
+		"two of one name":           {steps: []agentapi.Step{shell(same), shell(same)}, want: []string{"provision.1.name: "}},
+		"an invalid timeout":        {steps: []agentapi.Step{shell(func(s *agentapi.Step) { s.Timeout = "soon" })}, want: []string{"provision.0.timeout: "}},
+		"a source and a template":   {steps: []agentapi.Step{file(func(f *agentapi.FileStep) { f.Source = "motd" })}, want: []string{"provision.0.file.source: cannot be combined"}},
+		"a source into a directory": {steps: []agentapi.Step{{Name: "s", File: &agentapi.FileStep{Path: "/etc/", Source: "motd"}}}},
+		"content into a directory":  {steps: []agentapi.Step{{Name: "s", File: &agentapi.FileStep{Path: "/etc/", Content: "x"}}}, want: []string{"provision.0.file.path: not a clean"}},
+		"scripts and commands":      {steps: []agentapi.Step{shell(func(s *agentapi.Step) { s.Shell.Scripts = []string{"a"} })}, want: []string{"provision.0.shell.inline: exactly one"}},
+		"a relative interpreter":    {steps: []agentapi.Step{shell(func(s *agentapi.Step) { s.Shell.Interpreter = []string{"bash"} })}, want: []string{"provision.0.shell.interpreter: absolute"}},
+		"an invalid mode":           {steps: []agentapi.Step{file(func(f *agentapi.FileStep) { f.Mode = "rw" })}, want: []string{"provision.0.file.mode: "}},
 	} {
 		t.Run(name, func(t *testing.T) {
 			got := Problems(tc.steps, []string{"a", "b"}, []string{"t"})
@@ -54,5 +59,27 @@ func TestProblems(t *testing.T) {
 	}
 	if got := Problems([]agentapi.Step{shell(func(s *agentapi.Step) { s.Only = []string{"z"} })}, nil, nil); len(got) > 0 {
 		t.Errorf("nodes that are not known: %+v", got)
+	}
+}
+
+func TestMisplacedContent(t *testing.T) {
+	for name, tc := range map[string]struct {
+		step Object
+		want string
+	}{
+		"an empty file":           {step: Object{File: &File{Content: new("")}}},
+		"a source":                {step: Object{File: &File{Source: new("a")}}},
+		"an empty source":         {Object{File: &File{Source: new("")}}, "The file has no content"},
+		"the path of a script":    {Object{Shell: &Shell{Script: new("./scripts/install.sh")}}, "The script is a path"},
+		"a script on the machine": {step: Object{Shell: &Shell{Script: new("/opt/install.sh")}}},
+		"a script in a directory": {step: Object{Shell: &Shell{Script: new("./install.sh"), Dir: new("/opt")}}},
+	} {
+		got := ""
+		for _, p := range tc.step.Problems(0) {
+			got += p.What
+		}
+		if got != tc.want {
+			t.Errorf("%s: got %q, want %q", name, got, tc.want)
+		}
 	}
 }

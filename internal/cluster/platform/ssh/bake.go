@@ -9,11 +9,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io"
 	"maps"
 	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision/upload"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -35,6 +37,10 @@ const (
 // the binary, runs the steps, and removes machine-specific data, after which login is impossible. A failure cannot be
 // resumed, so the caller must discard the machine.
 func Bake(ctx context.Context, n Node, access Access, b BakeInputs, progress func(string)) (sha256 string, err error) {
+	sources, err := upload.ReadAll(ctx, b.Steps)
+	if err != nil {
+		return "", err
+	}
 	bin, err := openBinary(b.Binary)
 	if err != nil {
 		return "", err
@@ -63,6 +69,9 @@ func Bake(ctx context.Context, n Node, access Access, b BakeInputs, progress fun
 		return "", err
 	}
 	progress(fmt.Sprintf("installed %s, %.12s", binaryPath, installed.SHA256))
+	if err := one.receive(ctx, b.Steps, sources, progress); err != nil {
+		return "", err
+	}
 	if len(b.Steps) > 0 {
 		if err := one.prepare(ctx, b, progress); err != nil {
 			return "", err
@@ -71,6 +80,23 @@ func Bake(ctx context.Context, n Node, access Access, b BakeInputs, progress fun
 	progress("removing machine-specific data")
 	_, err = host.Run(ctx, sshhost.Command{Args: []string{binaryPath, "image", "seal", "-yes", "-user", n.User}, Root: true, Timeout: sealBound})
 	return installed.SHA256, err
+}
+
+// receive sends the local files of all steps. The machine checks each of them.
+func (n *node) receive(ctx context.Context, steps []agentapi.Step, sources upload.Sources, progress func(string)) error {
+	for _, s := range steps {
+		if !s.Uploads() {
+			continue
+		}
+		to := func(ctx context.Context, stream io.Reader, _ int64) ([]int, error) {
+			_, err := n.host.Run(ctx, sshhost.Command{Args: []string{binaryPath, "image", "receive", s.Name}, Root: true, Timeout: bakeBound, Stdin: stream})
+			return nil, err // the command fails if a file is missing
+		}
+		if err := sources[s.Name].SendAll(ctx, to, func(text string) { progress("step " + s.Name + ": " + text) }); err != nil {
+			return fmt.Errorf("upload the files of step %s: %w", s.Name, err)
+		}
+	}
+	return nil
 }
 
 var errSteps = errors.New("not all provisioning steps completed")

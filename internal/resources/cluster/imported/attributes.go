@@ -41,6 +41,7 @@ func (f *Config) ClusterAttributes(where spec.Location) map[string]any {
 			done = append(done, steps.Of(s))
 		}
 		all["provision"] = done
+		all["provision_sha256"] = steps.Sums(d.Provision)
 	}
 	var stores []config.Store
 	for i, s := range d.Stores {
@@ -77,5 +78,6 @@ func (f *Config) PoolAttributes() map[string]any {
 		done = append(done, steps.Of(s))
 	}
 	all["provision"] = done
+	all["provision_sha256"] = steps.Sums(f.Provision)
 	return all
 }

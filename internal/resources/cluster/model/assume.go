@@ -17,6 +17,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-go/tftypes"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/steps"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -30,10 +31,13 @@ func Assume(ctx context.Context, planned tfsdk.Plan, prior tfsdk.State, old spec
 			return withoutUnknownElements(v), nil
 		}
 		a, err := planned.Schema.AttributeAtTerraformPath(ctx, tftypes.NewAttributePathWithSteps(at.Steps()[:1]))
-		if err != nil || (!a.IsOptional() && !a.IsRequired()) {
+		isSum := at.Steps()[0] == tftypes.AttributeName(steps.SumsName) // it is unknown only together with a part of its step
+		if err != nil || (!a.IsOptional() && !a.IsRequired() && !isSum) {
 			return v, err
 		}
-		unknown = append(unknown, dotted(at))
+		if !isSum {
+			unknown = append(unknown, dotted(at))
+		}
 		found, _, err := tftypes.WalkAttributePath(prior.Raw, at)
 		if previous, ok := found.(tftypes.Value); ok && err == nil {
 			return previous, nil

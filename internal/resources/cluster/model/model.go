@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/config"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/steps"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -48,6 +49,7 @@ type Cluster struct {
 	Server       types.Object `tfsdk:"server"`
 	TLS          types.Object `tfsdk:"tls"`
 	Provision    types.List   `tfsdk:"provision"`
+	Sums         types.Map    `tfsdk:"provision_sha256"`
 	// ProvisionSecrets is write-only: it is null in plans and states.
 	ProvisionSecrets   types.Map      `tfsdk:"provision_secrets"`
 	GossipKey          types.String   `tfsdk:"gossip_key"`       // write-only
@@ -150,6 +152,7 @@ func (m *Cluster) Desired(ctx context.Context, diags *diag.Diagnostics) (d spec.
 		diags.Append(refused("The configuration cannot be read", err))
 		return spec.Cluster{}, false
 	}
+	d.Provision = steps.WithSums(d.Provision, m.Sums)
 	return d, true
 }
 

@@ -32,7 +32,7 @@ import (
 // PoolSchema returns the schema of holdfast_client_pool. Most of it is the part of Schema that applies to a client node.
 func PoolSchema(ctx context.Context) schema.Schema {
 	cluster := Schema(ctx).Attributes
-	all := pick(cluster, "http_hosts log server gossip_key dns_token tls_certificates provision provision_secrets provision_secrets_version")
+	all := pick(cluster, "http_hosts log server gossip_key dns_token tls_certificates provision provision_sha256 provision_secrets provision_secrets_version")
 	declared := optionAttributes()
 	for f := range reflect.TypeFor[options.Options]().Fields() {
 		if name := f.Tag.Get("tfsdk"); f.Tag.Get("on") != "servers" && name != "datacenter" {

@@ -6,6 +6,8 @@ package model
 import (
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/steps"
 )
 
 func computedAttributes() map[string]schema.Attribute {
@@ -25,6 +27,7 @@ func computedAttributes() map[string]schema.Attribute {
 			MarkdownDescription: "URL of each node's HTTP API, by name: `http://127.0.x.y:8500`, or `https://10.0.0.1:8501` with TLS, which requires a " +
 				"client certificate. Any node serves any request, and elections do not change the URLs.",
 		},
+		steps.SumsName:   steps.SumsAttribute(),
 		"instances":      instancesAttribute(),
 		"network_tag":    schema.StringAttribute{Computed: true, MarkdownDescription: "With `gce`: the network tag of all machines, for firewall rules and routes."},
 		"ca_certificate": caCertificateAttribute(),

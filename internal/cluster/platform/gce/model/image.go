@@ -40,7 +40,7 @@ type ImageSpec struct {
 
 // fingerprint returns a hash of the fields that determine the image's content.
 func (r ImageSpec) fingerprint() string {
-	b, err := json.Marshal(map[string]any{"version": 1, "source": r.Source, "size_gb": r.SizeGB, "steps": r.Steps, "triggers": r.Triggers})
+	b, err := json.Marshal(map[string]any{"version": 1, "source": r.Source, "size_gb": r.SizeGB, "steps": agentapi.WithoutLocalPaths(r.Steps), "triggers": r.Triggers})
 	if err != nil {
 		panic(fmt.Sprintf("encode strings and numbers as JSON: %v", err)) // all values can be encoded
 	}
