@@ -10,13 +10,14 @@ bench.snapshots  = $(GO) run ./test/snapshots -holdfast $(BIN)/holdfast
 bench.overload   = $(GO) run ./test/overload -holdfast $(BIN)/holdfast
 bench.outage     = $(GO) run ./test/outage -binary $(BIN)/holdfast
 bench.move       = scripts/deps.sh redirect; $(GO) test -tags $(ALL_TAGS) ./test/move -run '^$$' -bench Pause -benchtime 1x -timeout 1h
+bench.upload     = HOLDFAST_BINARY=$(BIN)/holdfast $(GO) test -tags $(ALL_TAGS) ./test/uploads -run '^$$' -bench Upload -benchtime 1x -timeout 1h
 bench.iap        = scripts/deps.sh containers; gcloud=$${HOLDFAST_TEST_GCLOUD:-$$($(FIND_GCLOUD))}; HOLDFAST_TEST_GCLOUD=$$gcloud \
   $(GO) test -tags $(ALL_TAGS) ./test/gce -run '^$$' -bench ThroughIAP -benchtime 3x -timeout 3h
 
 BENCH ?= throughput
 
 .PHONY: bench
-bench: build deps ## run a benchmark (BENCH=throughput, stall, iap, discovery, peaks, snapshots, overload, outage or move; PEERS=1 adds etcd; BENCH_ARGS=-help)
+bench: build deps ## run a benchmark (BENCH=throughput, stall, iap, discovery, peaks, snapshots, overload, upload, outage or move; PEERS=1 adds etcd; BENCH_ARGS=-help)
 	@$(or $(bench.$(BENCH)),$(error $(BENCH) is not a benchmark: see make help)) $(BENCH_ARGS)
 
 FIGURES := $(BIN)/figures

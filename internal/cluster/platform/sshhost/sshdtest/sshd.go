@@ -35,7 +35,7 @@ type Key struct {
 }
 
 // NewKey generates an ed25519 key.
-func NewKey(t *testing.T) Key {
+func NewKey(t testing.TB) Key {
 	t.Helper()
 	_, private, err := ed25519.GenerateKey(rand.Reader)
 	if err != nil {
@@ -45,7 +45,7 @@ func NewKey(t *testing.T) Key {
 }
 
 // NewRSAKey generates an RSA key.
-func NewRSAKey(t *testing.T) Key {
+func NewRSAKey(t testing.TB) Key {
 	t.Helper()
 	private, err := rsa.GenerateKey(rand.Reader, 2048)
 	if err != nil {
@@ -54,7 +54,7 @@ func NewRSAKey(t *testing.T) Key {
 	return keyOf(t, private)
 }
 
-func keyOf(t *testing.T, private any) Key {
+func keyOf(t testing.TB, private any) Key {
 	t.Helper()
 	block, err := ssh.MarshalPrivateKey(private, "test")
 	if err != nil {
@@ -112,7 +112,7 @@ func Setup() {
 }
 
 // Program returns the path of sshd, or skips the test if it is not installed.
-func Program(t *testing.T) string {
+func Program(t testing.TB) string {
 	t.Helper()
 	for _, path := range []string{"/usr/sbin/sshd", "/usr/local/sbin/sshd"} {
 		if _, err := os.Stat(path); err == nil {
@@ -124,7 +124,7 @@ func Program(t *testing.T) string {
 }
 
 // Start starts a server that accepts the user who runs the test.
-func Start(t *testing.T, o Options) *Server {
+func Start(t testing.TB, o Options) *Server {
 	t.Helper()
 	program := Program(t)
 	me, err := user.Current()
@@ -186,7 +186,7 @@ func (s *Server) Log() string {
 	return string(text)
 }
 
-func (s *Server) serve(t *testing.T, command []string, log *os.File) {
+func (s *Server) serve(t testing.TB, command []string, log *os.File) {
 	for {
 		conn, err := s.listener.Accept()
 		if err != nil {
@@ -231,7 +231,7 @@ func fileOf(conn net.Conn) (*os.File, error) {
 }
 
 // Write creates a file in the server's directory and returns its path.
-func (s *Server) Write(t *testing.T, name, content string) string {
+func (s *Server) Write(t testing.TB, name, content string) string {
 	t.Helper()
 	path := filepath.Join(s.Dir, name)
 	if err := os.WriteFile(path, []byte(content), 0o600); err != nil {
@@ -241,7 +241,7 @@ func (s *Server) Write(t *testing.T, name, content string) string {
 }
 
 // Stubs writes shell scripts to a directory, and returns a PATH in which they come first.
-func Stubs(t *testing.T, programs map[string]string) string {
+func Stubs(t testing.TB, programs map[string]string) string {
 	t.Helper()
 	dir := t.TempDir()
 	for name, script := range programs {
