@@ -32,6 +32,8 @@ var (
 	errUnknown = errors.New(textUnknown)
 	// errNoServer is returned when no server responded to a probe.
 	errNoServer = errors.New("no server is reachable")
+	// errLeft abandons a blocking query of the node itself, which would keep a second link open for minutes.
+	errLeft = errors.New("the node has moved to another server")
 )
 
 type unservedKey struct{}
@@ -96,6 +98,10 @@ func (r *Relay) tryServers(ctx context.Context, req *request) (*http.Response, e
 		}
 		a := &attempt{relay: r, req: req, server: server, declined: declined, sent: time.Now()}
 		resp, body, err := a.run(ctx)
+		if errors.Is(err, errLeft) {
+			tried = nil // the node may have returned to one of them
+			continue
+		}
 		received := a.connected.Load()
 		noLeader = string(body) == textNoLeader
 		if err == nil {
@@ -178,6 +184,9 @@ func (a *attempt) run(ctx context.Context) (*http.Response, []byte, error) {
 	resp, err := a.relay.Transport.RoundTrip(a.req.to(traced, a.server))
 	if err != nil {
 		finish()
+		if errors.Is(context.Cause(ctx), errLeft) {
+			return nil, nil, errLeft
+		}
 		if refused := refusalIn(err); refused != nil {
 			return refused.response(), refused.body, nil
 		}
@@ -245,6 +254,9 @@ func (a *attempt) judge(urgent bool) (wait time.Duration, _ error) {
 	}
 	if h == ready && waiting && req.repeatable && a.carrier.unheard() { // another connection to the server works
 		return 0, errUnheard
+	}
+	if h == ready && waiting && req.blocking && !urgent && r.hasLeft(a.server) {
+		return 0, errLeft
 	}
 	if h == ready {
 		return wait, nil

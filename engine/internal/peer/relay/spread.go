@@ -35,8 +35,8 @@ func ranked(node string, servers []string) []string {
 	return slices.SortedFunc(slices.Values(servers), func(a, b string) int { return bytes.Compare(score(a), score(b)) })
 }
 
-// rebalance periodically directs new requests to the most preferred server that is ready, until ctx is canceled. Requests
-// in flight stay where they are.
+// rebalance periodically directs new requests to the most preferred server that is ready, until ctx is canceled. The
+// applications' requests in flight stay where they are.
 func (r *Relay) rebalance(ctx context.Context) {
 	for retry.Sleep(ctx, minRebalanceInterval+rand.N(maxRebalanceInterval-minRebalanceInterval)) {
 		for _, server := range r.Servers() {
@@ -64,4 +64,12 @@ func (r *Relay) tryToUse(ctx context.Context, server string) bool {
 	}
 	r.useLocked(server)
 	return true
+}
+
+// hasLeft reports whether new requests go to a ready server other than this one.
+func (r *Relay) hasLeft(server string) bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	current := r.mu.links[r.mu.current]
+	return current != nil && current.server != server && current.preference() == ready
 }

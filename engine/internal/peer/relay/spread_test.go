@@ -120,3 +120,22 @@ func TestNodesSpreadAndReturn(t *testing.T) {
 		}
 	})
 }
+
+func TestOwnWatchFollowsTheNode(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		r, _ := newRelay(t, healthy(hangs), healthy(responds(200, "b")))
+		w := httptest.NewRecorder()
+		go r.ServeHTTP(w, httptest.NewRequestWithContext(InBackground(t.Context()), http.MethodGet, "/v1/kv/k?stale&index=1&wait=5m", http.NoBody))
+		time.Sleep(time.Minute)
+		if !r.tryToUse(t.Context(), "b") {
+			t.Fatal("b is not ready")
+		}
+		if synctest.Wait(); w.Body.String() != "b" {
+			t.Errorf("the watch has returned %q, want the response of b", w.Body)
+		}
+		time.Sleep(downTTL)
+		if got := r.verdictOf("a").health; got != down {
+			t.Errorf("the link to a is still open, and %v", got)
+		}
+	})
+}
