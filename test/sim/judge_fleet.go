@@ -16,6 +16,8 @@ import (
 const (
 	// loadWindow is the time over which load is compared. It is a multiple of the period of the nodes' large packets.
 	loadWindow = 18 * time.Second
+	// lastReadyTime is how long the nodes may take to learn that the last server is ready. Each then tests that path with a large packet.
+	lastReadyTime = time.Second
 	// backOffTime is how long a node may take to notice an outage, and to reach its longest pause.
 	backOffTime = 20 * time.Second
 	// dialInterval is the shortest time between the attempts of a node after that.
@@ -44,10 +46,10 @@ func (f *fleet) total() (sum offered) {
 	return sum
 }
 
-// measure returns the load of the next loadWindow.
-func (f *fleet) measure() offered {
+// measure returns the load of the next window.
+func (f *fleet) measure(window time.Duration) offered {
 	before := f.total()
-	time.Sleep(loadWindow)
+	time.Sleep(window)
 	return f.total().since(before)
 }
 
@@ -76,7 +78,7 @@ func (w *world) measureFleetAtRest() {
 		return
 	}
 	time.Sleep(5 * time.Second) // the nodes register
-	w.fleet.atRest = w.fleet.measure()
+	w.fleet.atRest = w.fleet.measure(loadWindow)
 	w.Note("the fleet at rest: %+v in %v, after at most %d connections per node", w.fleet.atRest, loadWindow, w.fleet.takeOpened())
 	if w.fleet.atRest.bytes == 0 {
 		w.Fail("the simulator does not recognize the connections of the fleet")
@@ -119,9 +121,14 @@ func (w *world) judgeFleetSettles() {
 	if opened > perEvent*events {
 		w.Fail("a node of the fleet has opened %d connections for %d events", opened, events)
 	}
-	load := f.measure()
-	w.Note("the fleet has settled with at most %d connections per node: %+v in %v", opened, load, loadWindow)
-	if f.takeOpened() > 1 || load.bytes > 2*f.atRest.bytes+load.dials*handshakeBytes {
-		w.Fail("the fleet has not settled: %+v in %v, and %+v at rest", load, loadWindow, f.atRest)
+	for _, window := range []time.Duration{lastReadyTime, loadWindow} {
+		load := f.measure(window)
+		w.Note("the fleet has settled with at most %d connections per node: %+v in %v", opened, load, window)
+		if load.bytes > 2*f.atRest.bytes+load.dials*handshakeBytes {
+			w.Fail("the fleet has not settled: %+v in %v, and %+v at rest", load, window, f.atRest)
+		}
+	}
+	if again := f.takeOpened(); again > 1 {
+		w.Fail("a node of the settled fleet has opened %d connections", again)
 	}
 }
