@@ -67,7 +67,8 @@ func (w *edited) Import(c edits.Config) edits.Plan {
 	p := w.plan()
 	if p.Changes != "" {
 		p.Changes = w.tf.Must(w.t, 0, "show", "saved")
-	} else if p.Refusal == "" {
+	}
+	if p.Refusal == "" {
 		w.tf.Must(w.t, 0, "apply", "-input=false", "saved")
 	}
 	must(w.t, os.Remove(imports))

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/freeform"
 )
 
@@ -16,6 +17,10 @@ import (
 func Changes(all []agentapi.Change) []string {
 	lines := []string{}
 	for _, c := range all {
+		if c.Attribute == "node_meta."+platform.ClaimKey {
+			lines = append(lines, "this resource claims it for its pool")
+			continue
+		}
 		c.From = freeform.Mask(c.Attribute, c.From)
 		c.To = freeform.Mask(c.Attribute, c.To)
 		if c.From == agentapi.Hidden && c.To == agentapi.Hidden {

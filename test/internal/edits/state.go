@@ -3,7 +3,10 @@
 
 package edits
 
-import "fmt"
+import (
+	"fmt"
+	"slices"
+)
 
 // adopt is rule 9 for an apply without a state.
 func (s *sequence) adopt() error {
@@ -20,8 +23,13 @@ func (s *sequence) reimport() error {
 		c.Build-- // only the state records a pin, so a newer provider would plan an upgrade
 	}
 	p := s.world.Import(c)
-	if p.Refusal != "" || p.Changes != "" {
-		return fmt.Errorf("rule 9: the plan of the generated configuration is not empty: %s%s", p.Refusal, p.Changes)
+	var changed, claims []string
+	for name := range c.PoolNodes {
+		changed = []string{PoolAddress}
+		claims = append(claims, "node "+name+": spec: this resource claims it for its pool")
+	}
+	if p.Refusal != "" || !slices.Equal(p.Changed, changed) || !slices.Equal(slices.Sorted(slices.Values(p.Lines)), slices.Sorted(slices.Values(claims))) {
+		return fmt.Errorf("rule 9: the plan of the generated configuration must only claim the nodes of the pool: %s%s", p.Refusal, p.Changes)
 	}
 	if err := checkSecrets(p.Texts); err != nil {
 		return err
