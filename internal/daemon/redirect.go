@@ -146,18 +146,26 @@ func (f redirectFlags) run(ctx context.Context, env *command.Env, c *engineconfi
 	return f.apply(ctx, env, c, plan)
 }
 
+// takeOverTime is how long a node that has just started may take to open the ports of a retired agent.
+const takeOverTime = 3 * time.Second
+
 const trackingWarning = "The redirect turns on connection tracking for all traffic of this machine, and the kernel drops packets " +
 	"once it tracks more connections than the sysctl net.netfilter.nf_conntrack_max allows. On a busy machine, raise that limit."
 
 func (f redirectFlags) apply(ctx context.Context, env *command.Env, c *engineconfig.Config, plan redirect.Plan) (r redirectReport, err error) {
 	r.Plan = plan
 	r.Remaining = []redirect.Connection{}
-	r.Retired, err = redirect.Retired(c.Client.Dir)
-	if err != nil || r.Retired { // the node's unit may still run this command
-		return r, err
-	}
 	if err := awaitNode(ctx, c, plan, f.timeout); err != nil {
 		return r, err
+	}
+	retired, err := redirect.Retired(c.Client.Dir)
+	if err != nil {
+		return r, err
+	}
+	// The node's unit may still run this command. If the agent has returned and taken a port first, the redirect is needed again.
+	r.Retired = retired && plan.AwaitTakeOver(ctx, takeOverTime) == nil
+	if r.Retired {
+		return r, nil
 	}
 	if !plan.Tracks(ctx) {
 		fmt.Fprintln(env.Stderr, "Warning:", trackingWarning)

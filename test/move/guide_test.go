@@ -255,7 +255,7 @@ func (g *guide) replaceAgent(m *machine) {
 	g.t.Logf("%s %s: %s", now(), m.name, m.run(g.quoted("holdfast redirect -undo -config-dir /etc/holdfast.d")))
 	must(g.t, os.Remove(m.path(moveFile)))
 	m.write("/etc/holdfast.d/defaults.hcl", "ports { dns = 8600 }\n"+g.quoted(`client_addr = "127.0.0.1"`))
-	m.run(g.quoted("holdfast reload") + " -token " + recoveryToken)
+	m.run("HOLDFAST_HTTP_TOKEN=" + rootToken + " " + g.quoted("holdfast reload"))
 }
 
 // status is the output of holdfast migrate -json.

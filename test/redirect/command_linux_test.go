@@ -8,11 +8,13 @@ package redirect_test
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -80,6 +82,22 @@ func TestCommand(t *testing.T) {
 	expect("redirect -undo -allow-stale", 0, "is not redirected", false)
 }
 
+// holdPort makes another process listen on a port of 127.0.0.1.
+func holdPort(t *testing.T, port int) (stop func()) {
+	t.Helper()
+	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
+	must(t, err)
+	socket, err := l.File()
+	must(t, err)
+	holder := exec.CommandContext(t.Context(), "sleep", "infinity")
+	holder.ExtraFiles = []*os.File{socket}
+	must(t, errors.Join(holder.Start(), socket.Close(), l.Close()))
+	return func() {
+		must(t, holder.Process.Kill())
+		_ = holder.Wait() // it was killed
+	}
+}
+
 // A node whose move is finalized opens the agent's ports when it is told to, and not merely because they are free.
 func TestRetirement(t *testing.T) {
 	if !enter(t) {
@@ -121,10 +139,9 @@ func TestRetirement(t *testing.T) {
 		cli.Run(ctx, []string{"engine", "-server=false", "-config-file", config}, env)
 	})
 	expect("redirect", "exit 0")
-	agent, err := net.Listen("tcp", "127.0.0.1:8500")
-	must(t, err)
+	stopAgent := holdPort(t, 8500)
 	expect("redirect -undo", "still runs", "exit 1")
-	must(t, agent.Close())
+	stopAgent()
 
 	const status = agentURL + "_status/stores"
 	lasting := newClient(nil)

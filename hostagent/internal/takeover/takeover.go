@@ -50,12 +50,18 @@ func undo(ctx context.Context, agent options.ConsulAgent, clientDir string) erro
 	if _, err := exec.LookPath("nft"); err != nil {
 		return nil //nolint:nilerr // without the program, nothing was redirected
 	}
-	anywhere := []netip.AddrPort{netip.AddrPortFrom(netip.IPv4Unspecified(), 0)} // an undo does not depend on the node's addresses
+	// Without the node's addresses, the undo does not wait for the connections that the table carries, and does not keep the
+	// redirect for the node's sake. Neither matters, because the engine is about to restart on the agent's ports.
+	anywhere := []netip.AddrPort{netip.AddrPortFrom(netip.IPv4Unspecified(), 0)}
 	plan, err := redirect.NewPlan(agent, redirect.Listeners{HTTP: anywhere, HTTPS: anywhere, DNS: anywhere})
 	if err != nil {
 		return err
 	}
-	if err := plan.CheckUndo(clientDir); err != nil {
+	retired, err := redirect.Retired(clientDir) // by hand, so that the node itself has the ports
+	if err == nil && !retired {
+		err = plan.CheckUndo(clientDir)
+	}
+	if err != nil {
 		return err
 	}
 	_, err = plan.Undo(ctx, drainLimit)

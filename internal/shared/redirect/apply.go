@@ -72,12 +72,13 @@ func (p Plan) protocolAt(address netip.AddrPort) Protocol {
 	return ""
 }
 
-// agentListens reports whether a process listens on one of the agent's addresses.
+// agentListens reports whether another process than the node's listens on one of the agent's addresses.
 func (p Plan) agentListens(all []socket) bool {
-	return slices.ContainsFunc(p.Routes, func(r Route) bool { return listens(all, r.Agent) })
+	owners := socketOwners()
+	return slices.ContainsFunc(p.Routes, func(r Route) bool { return listens(all, r.Agent) && !r.takenOver(all, owners) })
 }
 
-// nodeListens is like agentListens, for the node's addresses.
+// nodeListens reports whether a process listens on one of the node's addresses.
 func (p Plan) nodeListens(all []socket) bool {
 	return slices.ContainsFunc(p.Routes, func(r Route) bool { return listens(all, r.Node) })
 }

@@ -8,9 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
-	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
@@ -58,18 +58,28 @@ func (p Plan) Retire(ctx context.Context, dir string, limit time.Duration) (Resu
 	if err := markRetired(dir); err != nil {
 		return Result{}, fmt.Errorf("tell the node that Consul's agent is retired: %w", err)
 	}
-	waiting, cancel := context.WithTimeout(ctx, limit)
+	if err := p.AwaitTakeOver(ctx, limit); err != nil {
+		return Result{}, errors.Join(err, os.Remove(filepath.Join(dir, RetiredFile))) // the node still needs the redirect
+	}
+	return p.Undo(ctx, 0)
+}
+
+// AwaitTakeOver returns an error unless the node's process listens on all the agent's addresses within the given time.
+func (p Plan) AwaitTakeOver(ctx context.Context, limit time.Duration) error {
+	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	for {
-		missing, err := p.notTakenOver()
+		all, err := listSockets()
 		if err != nil {
-			return Result{}, err
+			return err
 		}
-		if !missing.IsValid() {
-			return p.Undo(ctx, 0)
+		owners := socketOwners()
+		i := slices.IndexFunc(p.Routes, func(r Route) bool { return !r.takenOver(all, owners) })
+		if i < 0 {
+			return nil
 		}
-		if !retry.Sleep(waiting, takeOverInterval) {
-			return Result{}, notRemoved(fmt.Sprintf("the node has not opened %s", missing),
+		if !retry.Sleep(ctx, takeOverInterval) {
+			return notRemoved(fmt.Sprintf("the node has not opened %s", p.Routes[i].Agent),
 				"Stop any other process on that address, check that the node runs this version of Holdfast, and run the command again.")
 		}
 	}
@@ -87,19 +97,10 @@ func markRetired(dir string) error {
 	return errors.Join(f.Close(), vfs.OS{}.SyncDir(dir))
 }
 
-// notTakenOver returns an address of the agent on which the node's process does not listen, or the zero value.
-func (p Plan) notTakenOver() (netip.AddrPort, error) {
-	all, err := listSockets()
-	if err != nil {
-		return netip.AddrPort{}, err
-	}
-	owners := socketOwners()
-	for _, r := range p.Routes {
-		usual, open := listenerAt(all, r.Agent)
-		own, _ := listenerAt(all, r.Node)
-		if !open || owners.of(usual.inode) != owners.of(own.inode) {
-			return r.Agent, nil
-		}
-	}
-	return netip.AddrPort{}, nil
+// takenOver reports whether one process is known to listen on both addresses of the route.
+func (r Route) takenOver(all []socket, owners fileOwners) bool {
+	usual, usualOpen := listenerAt(all, r.Agent)
+	own, ownOpen := listenerAt(all, r.Node)
+	node := owners.of(own.inode)
+	return usualOpen && ownOpen && node.PID != 0 && owners.of(usual.inode) == node
 }

@@ -37,9 +37,6 @@ func (p Plan) CheckUndo(dir string) error {
 	if !agentRuns && !p.nodeListens(all) {
 		return nil
 	}
-	if retired, err := Retired(dir); err != nil || retired { // the listener is the node's
-		return err
-	}
 	node, err := readNodeState(dir)
 	if err != nil {
 		return notRemoved(fmt.Sprintf("the node's %s does not say which cluster serves: %v", NodeFile, err), "Stop Consul's agent and the node first.")

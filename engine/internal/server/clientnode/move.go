@@ -76,11 +76,13 @@ const retirementInterval = time.Second
 
 // awaitRetirement opens the agent's ports once holdfast redirect -undo has retired the agent. The move must be over.
 func (c *Client) awaitRetirement() {
+	failing := false
 	for c.cfg.Dir != "" && c.ctx.Err() == nil {
 		retired, err := redirect.Retired(c.cfg.Dir)
-		if err != nil { // that command reports that the ports stay closed
-			c.log.Debug("cannot read whether the Consul agent is retired", "error", err)
+		if err != nil && !failing { // that command reports that the ports stay closed
+			c.log.Warn("cannot read whether the Consul agent is retired", "error", err)
 		}
+		failing = err != nil
 		if retired {
 			c.log.Info("the Consul agent is retired, and this node opens its ports")
 			if c.move != nil {
