@@ -7,6 +7,8 @@ package provision
 
 import (
 	"bytes"
+	"regexp"
+	"strconv"
 	"strings"
 	"sync"
 )
@@ -14,8 +16,11 @@ import (
 // lineBytes is the length beyond which a line of output is shortened.
 const lineBytes = 3000
 
+// terminalCode matches the escape sequences that set colors and move the cursor.
+var terminalCode = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]`)
+
 // lines passes a command's output on as it arrives, line by line and without secrets. A carriage return also ends a line, so
-// that a progress bar does not become one long line. Empty lines are dropped.
+// that a progress bar does not become one long line. Empty lines and terminal codes are dropped.
 type lines struct {
 	secrets []string // non-empty strings to redact, longest first
 	keep    int      // bytes kept of a line: enough to find a secret that spans the cut
@@ -71,7 +76,8 @@ func (l *lines) close() {
 }
 
 func (l *lines) flushLocked() {
-	line := mask(string(l.mu.pending), 0, l.secrets)
+	line := terminalCode.ReplaceAllString(string(l.mu.pending), "") // first, because a program may color a part of a secret
+	line = strings.Map(visible, strings.ToValidUTF8(mask(line, 0, l.secrets), "?"))
 	if len(l.mu.pending) == l.keep || len(line) > lineBytes {
 		// Cut between words. The reader may redact encoded forms of a secret, and would not recognize a part of one.
 		line = line[:min(len(line), lineBytes)]
@@ -79,6 +85,14 @@ func (l *lines) flushLocked() {
 	}
 	l.mu.pending = l.mu.pending[:0]
 	if strings.TrimSpace(line) != "" {
-		l.mu.report(strings.ToValidUTF8(line, "?"))
+		l.mu.report(line)
 	}
+}
+
+// visible replaces control characters. Escaping them instead would lengthen the line beyond what its reader accepts.
+func visible(r rune) rune {
+	if r == '\t' || strconv.IsGraphic(r) {
+		return r
+	}
+	return '?'
 }

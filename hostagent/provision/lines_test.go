@@ -37,6 +37,7 @@ func TestLines(t *testing.T) {
 		"a secret of lines":    {"first-line\nsecond-line\rthird-line\n", []string{hidden, hidden, hidden}},
 		"an unfinished secret": {"is correct ho", []string{"is " + hidden}},
 		"a secret at the cut":  {words + "correct horse" + strings.Repeat("x", 1<<16) + "\nnext", []string{words + "… (shortened)", "next"}},
+		"terminal codes":       {"\x1b[1;31mcorrect\x1b[m horse\a", []string{hidden + "?"}},
 		"invalid UTF-8":        {"a\xffb", []string{"a?b"}},
 	} {
 		for _, piece := range []int{1, 7, 1 << 20} {

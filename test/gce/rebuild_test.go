@@ -127,7 +127,7 @@ func TestImageOfAnotherState(t *testing.T) {
 	requireImages()
 }
 
-// TestImageBuildIsDebugged fails a build twice and keeps its machine, which the next apply or destroy deletes. The output of the
+// TestImageBuildIsDebugged fails builds and keeps their machines, which the next apply or destroy deletes. The output of the
 // steps is in Terraform's log and in the file, without the secret.
 func TestImageBuildIsDebugged(t *testing.T) {
 	emulatedOnly(t)
@@ -147,13 +147,13 @@ func TestImageBuildIsDebugged(t *testing.T) {
     { name = "last", shell = { inline = [%q] } },
   ]`, account, secret, last))
 	}
-	fail := func() string {
+	fail := func(images ...string) string {
 		out := tf.Must(t, 1, "apply", "-auto-approve", "-input=false")
 		login := regexp.MustCompile(`gcloud compute ssh (\S+) --project ` + c.project + ` --zone us-east4-a --internal-ip`).FindStringSubmatch(out)
 		if login == nil || strings.Contains(out, secret) {
 			t.Fatalf("the output has no command, or the secret:\n%s", out)
 		}
-		if got := c.baked(); !slices.Equal(got, []string{"machine " + login[1]}) {
+		if got := c.baked(); !slices.Equal(got, append(images, "machine "+login[1])) {
 			t.Fatalf("got %v, want only the machine %s", got, login[1])
 		}
 		return login[1]
@@ -199,4 +199,13 @@ func TestImageBuildIsDebugged(t *testing.T) {
 	if err != nil || !slices.Equal(image.GetStorageLocations(), []string{"us-east4"}) {
 		t.Errorf("storage locations: %v, %v", image.GetStorageLocations(), err)
 	}
+
+	// A failed rebuild leaves the image in the state, and the apply after a revert deletes only the machine.
+	steps("false")
+	fail(left[0])
+	steps("true")
+	if out := tf.Must(t, 0, "apply", "-auto-approve", "-input=false"); !strings.Contains(out, "0 added, 1 changed, 0 destroyed") || !slices.Equal(c.baked(), left) {
+		t.Errorf("after the revert, the project has %v:\n%s", c.baked(), out)
+	}
+	tf.RequireEmptyPlan(t)
 }

@@ -104,7 +104,7 @@ Example steps.json:
 			if err := receiveLocal(ctx, host, steps, sources); err != nil {
 				return err
 			}
-			host.Output = func(step, line string) { fmt.Fprintf(env.Stdout, "step %s | %s\n", step, printable.Text(line)) }
+			host.Output = func(step, line string) { fmt.Fprintf(env.Stdout, "step %s | %s\n", step, line) }
 			if *asJSON {
 				host.Output = func(step, line string) {
 					_ = printable.Encode(env.Stdout, event{Step: step, Event: "output", Line: line}, "")

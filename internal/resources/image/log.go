@@ -23,7 +23,7 @@ func (m *model) logPath() string {
 	return filepath.Join(cmp.Or(os.Getenv("TF_DATA_DIR"), ".terraform"), "holdfast", project, m.Name.ValueString()+".log")
 }
 
-// buildLog appends the progress and the output of a build to a file. It stops at the first error, which close returns. It is safe
+// buildLog writes the progress and the output of a build to a file. It stops at the first error, which close returns. It is safe
 // for concurrent use.
 type buildLog struct {
 	mu   sync.Mutex // guards all fields
@@ -35,7 +35,7 @@ func openLog(path string) *buildLog {
 	if err := os.MkdirAll(filepath.Dir(path), 0o700); err != nil {
 		return &buildLog{err: err}
 	}
-	file, err := os.OpenFile(path, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	file, err := os.OpenFile(path, os.O_CREATE|os.O_TRUNC|os.O_WRONLY, 0o600)
 	return &buildLog{file: file, err: err}
 }
 

@@ -56,6 +56,7 @@ type model struct {
 	Image     types.String   `tfsdk:"image"`
 	MadeFrom  types.String   `tfsdk:"made_from"`
 	Binary    types.String   `tfsdk:"binary_sha256"`
+	Leftover  types.String   `tfsdk:"leftover_machine"`
 	Timeouts  timeouts.Value `tfsdk:"timeouts"`
 }
 
@@ -150,8 +151,9 @@ func (m *model) show(ctx context.Context, i gcemodel.Image, ds *diag.Diagnostics
 	}
 }
 
-// withoutImage makes m the state of a failed build.
-func (m *model) withoutImage() {
+// withoutImage makes m the state of a failed build that has kept its machine.
+func (m *model) withoutImage(machine string) {
+	m.Leftover = types.StringValue(machine)
 	none := types.StringNull()
 	m.ID, m.ImageName, m.Image, m.MadeFrom, m.Binary = none, none, none, none, none
 	if m.Location.IsUnknown() {

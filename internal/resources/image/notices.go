@@ -34,22 +34,23 @@ func warnOfKeptImage(image string, kept []gcemodel.Retention, ds *diag.Diagnosti
 			"or that changes an image of this name."}))
 }
 
-// warnOfRemainingImages reports a failure to remove former images. The resource's own image is complete by then.
+// warnOfRemainingImages reports a failure to remove former images. They stay labeled, so the resource is complete without that.
 func warnOfRemainingImages(err error, ds *diag.Diagnostics) {
 	if err != nil {
-		ds.Append(diags.Warning(problem.From("Former images were not removed", err, "The next change of the image tries again.")))
+		ds.Append(diags.Warning(problem.From("Former images were not removed", err, "They have the label holdfast-state=retired, and the next apply that changes an image of this name tries again.")))
 	}
 }
 
 // warnOfEarlierBuild reports that a new resource builds an image again that may belong to a lost state.
 func warnOfEarlierBuild(builds []gcemodel.Image, ds *diag.Diagnostics) {
-	k := slices.IndexFunc(builds, func(i gcemodel.Image) bool { return !i.Retired && i.Status == "READY" })
+	k := slices.IndexFunc(builds, func(i gcemodel.Image) bool { return !i.Retired && !i.Unfinished })
 	if k < 0 {
 		return
 	}
 	ds.Append(diags.Warning(problem.Error{What: "An image with this content exists",
-		Why:  "the apply builds a new image, and deletes " + builds[k].Name + " once nothing uses it",
-		Next: "To keep that image and the machines that boot it, import it instead:\n\n  terraform import ADDRESS " + shell.Word(builds[k].Project+"/"+builds[k].Name)}))
+		Why: "the apply builds another image next to " + builds[k].Name,
+		Next: "If that image belongs to a state that was lost, import it instead, which keeps the machines that boot it:\n\n  terraform import ADDRESS " +
+			shell.Word(builds[k].Project+"/"+builds[k].Name)}))
 }
 
 // keptMachineNotice explains how to use the machine of a failed build.

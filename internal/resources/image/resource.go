@@ -121,6 +121,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	resp.Diagnostics.Append(missingFiles...)
 	var m model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
+	resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("leftover_machine"), types.StringNull())...)
 	var was types.String // the name of the existing image
 	if !req.State.Raw.IsNull() {
 		resp.Diagnostics.Append(req.State.GetAttribute(ctx, path.Root("image_name"), &was)...)
@@ -190,19 +191,17 @@ func planName(ctx context.Context, b *gce.Builder, recipe gcemodel.ImageSpec, re
 	return nil
 }
 
-// heldKey is the private state key of what the resource must remove.
+// heldKey is the private state key of the image's owner ID.
 const heldKey = "hold"
 
 type held struct {
-	Hold    string `json:"hold"`              // the image's owner ID
-	Machine string `json:"machine,omitempty"` // the machine that a failed build has kept, instead of an image
-	Zone    string `json:"zone,omitempty"`    // of that machine
+	Hold string `json:"hold"`
 }
 
 func (h held) encode() []byte {
 	b, err := json.Marshal(h)
 	if err != nil {
-		return nil // encoding strings cannot fail
+		return nil // encoding a string cannot fail
 	}
 	return b
 }
@@ -236,11 +235,13 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	defer cancel()
 	made, err := r.bake(ctx, b, &m, recipe, with, &resp.Diagnostics)
 	if kept, ok := errors.AsType[*gce.KeptError](err); ok {
-		// Terraform stores the state of a failed creation as tainted, so the next apply or destroy calls Delete.
-		m.withoutImage()
 		resp.Diagnostics.Append(keptMachineNotice(kept))
-		resp.Diagnostics.Append(resp.Private.SetKey(ctx, heldKey, held{Machine: kept.Machine, Zone: oven.Zone}.encode())...)
-		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+		// Some resource must remain in the state, so that the next apply or destroy deletes the machine. After a failed
+		// create_before_destroy that is the former one, which a tainted resource would displace.
+		if !kept.HasImage {
+			m.withoutImage(kept.Machine)
+			resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+		}
 	}
 	if err != nil {
 		return
@@ -248,7 +249,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	m.show(ctx, made, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.Private.SetKey(ctx, heldKey, held{Hold: made.OwnerID}.encode())...)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
-	_, err = b.Supersede(ctx, recipe, made, r.progress(ctx, &m))
+	_, err = b.Collect(ctx, recipe.Name, r.progress(ctx, &m))
 	warnOfRemainingImages(err, &resp.Diagnostics)
 }
 
@@ -296,17 +297,29 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	if err == nil {
 		is, err = b.Find(ctx, m.ImageName.ValueString())
 	}
+	var leftover string
+	if err == nil {
+		leftover, err = b.LeftoverMachine(ctx, m.Name.ValueString())
+	}
 	switch {
 	case err != nil:
 		resp.Diagnostics.Append(r.env.FailedRefresh(problem.From("The image could not be read", err, "The state is unchanged.")))
 	case is == nil:
 		resp.Diagnostics.Append(diags.Warning(problem.Error{What: "The image no longer exists", Why: m.Image.ValueString() + " was not found", Next: "It is removed from the state; an apply recreates it."}))
 		resp.State.RemoveResource(ctx)
+	case is.Retired:
+		resp.Diagnostics.Append(diags.Warning(problem.Error{What: "The image was destroyed elsewhere", Why: m.Image.ValueString() + " is deleted once nothing uses it",
+			Next: "It is removed from the state; an apply builds a new one."}))
+		resp.State.RemoveResource(ctx)
 	case is.SpecName != m.Name.ValueString():
 		resp.Diagnostics.Append(diags.Error(problem.Error{What: "Another image has the same name", Why: m.Image.ValueString() + " was not created by holdfast_image, or has lost its labels",
 			Next: "Delete that image, or remove this resource from the state: terraform state rm."}))
 	default:
 		m.show(ctx, *is, &resp.Diagnostics)
+		m.Leftover = types.StringNull()
+		if leftover != "" {
+			m.Leftover = types.StringValue(leftover)
+		}
 		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 	}
 }
@@ -316,6 +329,8 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	var m model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
 	recipe, ok := m.imageSpec(ctx, &resp.Diagnostics)
+	var leftover types.String
+	resp.Diagnostics.Append(req.State.GetAttribute(ctx, path.Root("leftover_machine"), &leftover)...)
 	timeout, ds := m.Timeouts.Update(ctx, changeTimeout)
 	resp.Diagnostics.Append(ds...)
 	if !ok || resp.Diagnostics.HasError() {
@@ -324,6 +339,9 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	b, err := r.builder(&m)
+	if err == nil && !leftover.IsNull() {
+		err = b.Discard(ctx, recipe.Name, machines.Zone(m.Zone.ValueString()), leftover.ValueString(), r.progress(ctx, &m))
+	}
 	var is gcemodel.Image
 	if err == nil {
 		is, err = b.Change(ctx, recipe, m.ImageName.ValueString(), r.progress(ctx, &m))
@@ -354,25 +372,27 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 		return
 	}
 	var h held
-	if err := json.Unmarshal(private, &h); err != nil {
+	if err := json.Unmarshal(private, &h); err != nil && !m.ImageName.IsNull() {
 		resp.Diagnostics.AddError("The image cannot be deleted", "The state has no owner ID for it, which is a bug in the provider: please report it. The image was not modified.")
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	b, err := r.builder(&m)
-	switch {
-	case err != nil:
-	case h.Machine != "":
-		err = b.Discard(ctx, m.Name.ValueString(), h.Zone, h.Machine, r.progress(ctx, &m))
-	default:
-		var kept []gcemodel.Retention
-		kept, err = b.Retire(ctx, m.Name.ValueString(), m.ImageName.ValueString(), h.Hold, r.progress(ctx, &m))
-		warnOfKeptImage(m.ImageName.ValueString(), kept, &resp.Diagnostics)
+	name, image, progress := m.Name.ValueString(), m.ImageName.ValueString(), r.progress(ctx, &m)
+	if err == nil && !m.Leftover.IsNull() {
+		err = b.Discard(ctx, name, machines.Zone(m.Zone.ValueString()), m.Leftover.ValueString(), progress)
+	}
+	if err == nil && image != "" {
+		err = b.Retire(ctx, name, image, h.Hold, progress)
 	}
 	if err != nil {
 		resp.Diagnostics.Append(diags.Error(problem.From("The image could not be deleted", err, "Destroy it again.")))
+		return
 	}
+	kept, err := b.Collect(ctx, name, progress)
+	warnOfKeptImage(image, kept, &resp.Diagnostics)
+	warnOfRemainingImages(err, &resp.Diagnostics)
 }
 
 // ImportState implements resource.ResourceWithImportState: PROJECT/IMAGE.

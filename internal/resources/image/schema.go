@@ -91,23 +91,24 @@ func (r *Resource) Schema(ctx context.Context, _ resource.SchemaRequest, resp *r
 		"scopes": schema.ListAttribute{ElementType: types.StringType, Optional: true, Validators: []validator.List{listvalidator.ValueStringsAre(validate.Text(config.Scope))},
 			MarkdownDescription: "Scopes of the tokens of `service_account`, as URLs or gcloud's aliases. Default: `cloud-platform` only, which leaves permissions to IAM."},
 		"keep_failed_machine": schema.BoolAttribute{Optional: true, MarkdownDescription: "Keep the build machine running if a step fails or times out, and print how to log in. " +
-			"The resource is then tainted, so the next apply deletes the machine and builds again. A destroy also deletes it. Default `false`."},
-		"log_file": optional("File to which each build appends its progress and the output of its steps, without secrets. Default: `holdfast/PROJECT/NAME.log` in Terraform's "+
+			"The next apply or destroy deletes it. Default `false`."},
+		"log_file": optional("File to which each build writes its progress and the output of its steps, without secrets. Default: `holdfast/PROJECT/NAME.log` in Terraform's "+
 			"data directory, `.terraform`. With `TF_LOG_PROVIDER=INFO`, Terraform's log has the same lines.", validate.Text(config.NotEmpty)),
 
-		"id":            computed("`PROJECT/IMAGE`."),
-		"image_name":    computed("Name of the image, derived from its content. Further builds of the same content end with `-2`, `-3` and so on."),
-		"image":         computed("Path of the image, for `gce.image` of `holdfast_cluster`. Known once the image exists."),
-		"made_from":     computed("The source image; for a family, the newest image at build time."),
-		"binary_sha256": computed("SHA-256 of the `holdfast` binary in the image. If a cluster's provider has a different binary, it installs that one instead."),
-		"timeouts":      timeouts.Attributes(ctx, timeouts.Opts{Create: true, Update: true, Delete: true}),
+		"id":               computed("`PROJECT/IMAGE`."),
+		"image_name":       computed("Name of the image, derived from its content. Further builds of the same content end with `-2`, `-3` and so on."),
+		"image":            computed("Path of the image, for `gce.image` of `holdfast_cluster`. Known once the image exists."),
+		"made_from":        computed("The source image; for a family, the newest image at build time."),
+		"binary_sha256":    computed("SHA-256 of the `holdfast` binary in the image. If a cluster's provider has a different binary, it installs that one instead."),
+		"leftover_machine": schema.StringAttribute{Computed: true, MarkdownDescription: "Name of the machine that a failed or killed build has left, until an apply deletes it."},
+		"timeouts":         timeouts.Attributes(ctx, timeouts.Opts{Create: true, Update: true, Delete: true}),
 	}
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "A Compute Engine image for a cluster's machines, with the agent, the engine and their dependencies. It is built over SSH " +
 			"on a temporary machine, and its host keys and machine ID are removed. Machines that use it need no internet access and " +
 			"no package installation steps.\n\nA change of its content, or `terraform apply -replace`, builds a new image. " +
 			"The machines of a cluster that uses it are then replaced one at a time, and keep their disks. If an apply is " +
-			"killed, the next build deletes the leftover build machine.\n\nA replaced or destroyed image is not deleted while a machine, a disk or an " +
+			"killed, the next one deletes the leftover build machine.\n\nA replaced or destroyed image is not deleted while a machine, a disk or an " +
 			"instance template [may need it](https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/docs/reference/gce-resources.md#custom-images), " +
 			"whichever state manages them. It is deprecated, and deleted once nothing needs it.",
 		Attributes: attributes,

@@ -202,8 +202,8 @@ func (b *Builder) Builds(ctx context.Context, r model.ImageSpec) ([]model.Image,
 	return slices.DeleteFunc(all, func(i model.Image) bool { return !r.Describes(i.Name) }), err
 }
 
-// Bake builds a new image, even if one with the same content exists; see Supersede. The image gets a random owner ID, which Retire
-// requires. The error is a *KeptError if the build machine was kept.
+// Bake builds a new image, even if one with the same content exists, and retires those of killed builds. The image gets a random
+// owner ID, which Retire requires. The error is a *KeptError if the build machine was kept.
 func (b *Builder) Bake(ctx context.Context, r model.ImageSpec, with BuildInputs, progress func(string)) (model.Image, error) {
 	cfg, err := b.check(r, with.Machine)
 	if err != nil {
@@ -215,6 +215,14 @@ func (b *Builder) Bake(ctx context.Context, r model.ImageSpec, with BuildInputs,
 	}
 	if err := b.sweep(ctx, r.Name, with.Machine.Zone, model.BakePrefix, progress); err != nil {
 		return model.Image{}, err
+	}
+	for _, i := range existing {
+		if !i.Unfinished {
+			continue
+		}
+		if err := b.Retire(ctx, r.Name, i.Name, i.OwnerID, progress); err != nil {
+			return model.Image{}, err
+		}
 	}
 	image := model.Image{Name: r.NextImage(existing), OwnerID: b.newID(), UsedIn: r.FamilyUsers(existing)}
 	there, err := b.Find(ctx, image.Name)
@@ -235,7 +243,8 @@ func (b *Builder) Bake(ctx context.Context, r model.ImageSpec, with BuildInputs,
 	machine := b.machine(cfg, r)
 	machine.Image = path
 	err = b.build(ctx, cfg, r, image, machine, with, progress)
-	if _, kept := errors.AsType[*KeptError](err); kept {
+	if kept, ok := errors.AsType[*KeptError](err); ok {
+		kept.HasImage = slices.ContainsFunc(existing, func(i model.Image) bool { return !i.Retired && !i.Unfinished })
 		return model.Image{}, err
 	}
 	if b.killed && ctx.Err() != nil {
@@ -250,7 +259,11 @@ func (b *Builder) Bake(ctx context.Context, r model.ImageSpec, with BuildInputs,
 	if err != nil {
 		return model.Image{}, err
 	}
-	return b.mustFind(rest, image.Name)
+	made, err := b.Change(rest, r, image.Name, func(string) {}) // removes the label "unfinished"
+	if err != nil {                                             // the label may be gone nevertheless
+		return model.Image{}, errors.Join(err, b.Retire(rest, r.Name, image.Name, image.OwnerID, progress))
+	}
+	return made, nil
 }
 
 // sweepBound is the timeout for deleting the build machine.
@@ -327,13 +340,29 @@ type KeptError struct {
 	Err     error
 	Machine string
 	Login   string // a command that opens a shell on it
+	// HasImage is set if an earlier build with this name still has an owner.
+	HasImage bool
 }
 
 func (e *KeptError) Error() string { return e.Err.Error() }
 
 func (e *KeptError) Unwrap() error { return e.Err }
 
-// Discard deletes the machine that a failed build has kept in a zone. It does not disturb a later build with the same name.
+// LeftoverMachine returns the machine that a failed or killed build with this name has left, or the empty string.
+func (b *Builder) LeftoverMachine(ctx context.Context, recipe string) (string, error) {
+	found, err := b.client.List(ctx, fmt.Sprintf("labels.%s=%q", model.LabelImage, recipe))
+	if err != nil {
+		return "", compute.WithAdvice("the resources of image "+recipe+" cannot be inspected", err)
+	}
+	for _, i := range found.Instances {
+		if strings.HasPrefix(i.Name, model.BakePrefix) {
+			return i.Name, nil
+		}
+	}
+	return "", nil
+}
+
+// Discard deletes a leftover machine. It does not disturb a later build with the same name.
 func (b *Builder) Discard(ctx context.Context, recipe, zone, machine string, progress func(string)) error {
 	return b.sweep(ctx, recipe, zone, machine, progress)
 }

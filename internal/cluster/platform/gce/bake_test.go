@@ -120,18 +120,15 @@ func TestBake(t *testing.T) {
 	if err != nil || second.Name != first.Name+"-2" || second.Binary != "c3d4" {
 		t.Fatalf("got %+v, %v, want a new image", second, err)
 	}
-	if _, err := b.Supersede(t.Context(), testImageSpec, second, silently); err != nil {
-		t.Fatal(err)
-	}
-	c.requireImages(second.Name)
 	for _, tc := range []struct {
 		ownerID string
 		want    int
-	}{{first.OwnerID, 1}, {second.OwnerID, 0}, {second.OwnerID, 0}} {
-		if _, err := b.Retire(t.Context(), "base", second.Name, tc.ownerID, silently); err != nil || len(c.images()) != tc.want {
+	}{{first.OwnerID, 2}, {second.OwnerID, 1}, {second.OwnerID, 1}} {
+		if _, err := destroyImage(t.Context(), b, model.Image{SpecName: "base", Name: second.Name, OwnerID: tc.ownerID}); err != nil || len(c.images()) != tc.want {
 			t.Errorf("deleted with %s: %v, %v", tc.ownerID, err, c.images())
 		}
 	}
+	c.requireImages(first.Name)
 }
 
 // The build machine gets its service account, and the image its storage location and the projects that use it.
@@ -166,6 +163,9 @@ func TestBakeKeepsMachine(t *testing.T) {
 		kept, ok := errors.AsType[*KeptError](err)
 		if left := c.project().Instances; !ok || !errors.Is(err, failure) || len(left) != 1 || left[0].Name != kept.Machine || left[0].Status != "RUNNING" {
 			t.Fatalf("got %v with %v", err, left)
+		}
+		if found, err := b.LeftoverMachine(t.Context(), "base"); found != kept.Machine || err != nil || kept.HasImage {
+			t.Errorf("found %q, %v, after %+v", found, err, *kept)
 		}
 		names = append(names, kept.Machine)
 	}
@@ -225,7 +225,7 @@ func TestNotOurs(t *testing.T) {
 	if _, err := b.Bake(t.Context(), testImageSpec, BuildInputs{Machine: testBuildMachine}, func(string) {}); !errors.Is(err, model.ErrTaken) {
 		t.Error(err)
 	}
-	if _, err := b.Retire(t.Context(), "base", testImageSpec.Image(), "", silently); err != nil {
+	if _, err := destroyImage(t.Context(), b, model.Image{SpecName: "base", Name: testImageSpec.Image()}); err != nil {
 		t.Error(err)
 	}
 	if diff := cmp.Diff(before, c.images()); diff != "" {

@@ -74,9 +74,7 @@ func (p *Platform) plan(ctx context.Context, c platform.Cluster, choose func(mod
 			if err := p.mayBegin(ctx, c, have.Of(c.ID), all.Actions()); err != nil {
 				return model.Plan{}, err
 			}
-			if err := p.claimImages(ctx); err != nil {
-				return model.Plan{}, err
-			}
+			p.claimImages(ctx)
 			before = new(have.Of(c.ID))
 		}
 		if err == nil && slices.ContainsFunc(todo.Actions(), model.Action.NeedsSuccessor) {

@@ -19,33 +19,8 @@ import (
 //
 // The label is the only record, so any later run can take the remaining steps. model.Retain decides.
 
-// Retire gives up an image if it still has the given build name and owner ID, and then calls Collect for that name.
-func (b *Builder) Retire(ctx context.Context, recipe, image, ownerID string, progress func(string)) ([]model.Retention, error) {
-	if err := b.retire(ctx, recipe, image, ownerID, progress); err != nil {
-		return nil, err
-	}
-	return b.Collect(ctx, recipe, progress)
-}
-
-// Supersede retires the earlier builds of r, whose place the image made has taken, and then calls Collect for r's name. Such a
-// build is about to be replaced, or belongs to no state because an apply was killed or the state was lost.
-func (b *Builder) Supersede(ctx context.Context, r model.ImageSpec, made model.Image, progress func(string)) ([]model.Retention, error) {
-	builds, err := b.Builds(ctx, r)
-	if err != nil {
-		return nil, err
-	}
-	for _, i := range builds {
-		if i.Name == made.Name {
-			continue
-		}
-		if err := b.retire(ctx, r.Name, i.Name, i.OwnerID, progress); err != nil {
-			return nil, err
-		}
-	}
-	return b.Collect(ctx, r.Name, progress)
-}
-
-func (b *Builder) retire(ctx context.Context, recipe, image, ownerID string, progress func(string)) error {
+// Retire gives up an image if it still has the given build name and owner ID. Collect removes it.
+func (b *Builder) Retire(ctx context.Context, recipe, image, ownerID string, progress func(string)) error {
 	return b.retryConflicts(ctx, func() error {
 		i, err := b.Find(ctx, image)
 		switch {

@@ -29,10 +29,18 @@ func bootsFrom(image string) func(*model.Config) {
 	return func(c *model.Config) { c.Image = image }
 }
 
+// destroyImage makes the calls of holdfast_image's Delete.
+func destroyImage(ctx context.Context, b *Builder, i model.Image) ([]model.Retention, error) {
+	if err := b.Retire(ctx, i.SpecName, i.Name, i.OwnerID, silently); err != nil {
+		return nil, err
+	}
+	return b.Collect(ctx, i.SpecName, silently)
+}
+
 // retire destroys an image's resource, and returns what may still need the image.
 func (c *cloud) retire(i model.Image) string {
 	c.t.Helper()
-	kept, err := c.builder(nil).Retire(c.t.Context(), i.SpecName, i.Name, i.OwnerID, silently)
+	kept, err := destroyImage(c.t.Context(), c.builder(nil), i)
 	if err != nil {
 		c.t.Fatal(err)
 	}
@@ -115,7 +123,7 @@ func TestLastImageOfFamily(t *testing.T) {
 	c.requireImages(first.Name)
 
 	second := c.bake()
-	if _, err := p.Builder().Supersede(t.Context(), testImageSpec, second, silently); err != nil {
+	if _, err := p.Builder().Collect(t.Context(), "base", silently); err != nil {
 		t.Fatal(err)
 	}
 	c.requireImages(first.Name+" deprecated", second.Name)
@@ -157,9 +165,13 @@ func TestUsesAreUnknown(t *testing.T) {
 	image := c.bake()
 	for _, permission := range []string{"compute.instances.list", "compute.disks.list", "compute.instanceTemplates.list"} {
 		c.Deny(modeltest.Project, permission)
-		if _, err := c.builder(nil).Retire(t.Context(), "base", image.Name, image.OwnerID, silently); !errors.Is(err, model.ErrPermission) {
+		if _, err := destroyImage(t.Context(), c.builder(nil), image); !errors.Is(err, model.ErrPermission) {
 			t.Errorf("without %s: %v", permission, err)
 		}
+	}
+	c.Deny(modeltest.Project, "compute.addresses.list")
+	if by := c.retire(image); !strings.Contains(by, "compute.addresses.list") {
+		t.Errorf("needed by %q", by)
 	}
 	c.Deny(modeltest.Project)
 	c.SetOut("us-west2-a", true)
@@ -236,7 +248,7 @@ func TestImageOfAnotherProject(t *testing.T) {
 	}
 	requireKept := func(want string) {
 		t.Helper()
-		kept, err := b.Retire(t.Context(), "base", image.Name, image.OwnerID, silently)
+		kept, err := destroyImage(t.Context(), b, image)
 		if err != nil || len(kept) != 1 || !strings.Contains(kept[0].NeededBy[0], want) {
 			t.Fatalf("got %v, %v, want it kept for %q", kept, err, want)
 		}

@@ -5,7 +5,6 @@ package gce
 
 import (
 	"context"
-	"errors"
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/compute"
@@ -32,20 +31,16 @@ func (p *Platform) unclaimedImages(ctx context.Context) (all []model.Image) {
 	return all
 }
 
-// claimImages labels the unclaimed images. A missing permission must not prevent the repair of a cluster, so every plan warns of
-// it instead.
-func (p *Platform) claimImages(ctx context.Context) error {
-	return p.Builder().retryConflicts(ctx, func() error {
-		for _, i := range p.unclaimedImages(ctx) {
-			client := p.client.In(i.Project)
-			err := client.LabelImage(ctx, i, model.WithUsedIn(i.AllLabels, p.cfg.Project))
-			client.Close()
-			if err != nil && !errors.Is(err, model.ErrPermission) {
-				return compute.WithAdvice("record the use of image "+i.Path(), err)
-			}
+// claimImages labels the unclaimed images. A failure must not prevent the repair of a cluster, so it is only reported. Every later
+// plan warns of the image.
+func (p *Platform) claimImages(ctx context.Context) {
+	for _, i := range p.unclaimedImages(ctx) {
+		client := p.client.In(i.Project)
+		if err := client.LabelImage(ctx, i, model.WithUsedIn(i.AllLabels, p.cfg.Project)); err != nil {
+			p.progress.Step("the use of image %s was not recorded: %s", i.Path(), compute.Brief(err))
 		}
-		return nil
-	})
+		client.Close()
+	}
 }
 
 // imageNotices warns of the images that stay unclaimed. begins is set if the apply changes a resource, and thus calls claimImages.

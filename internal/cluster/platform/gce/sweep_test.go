@@ -134,11 +134,13 @@ var scenarios = []scenario{
 		run: func(ctx context.Context, p *Platform) error {
 			b := p.Builder()
 			b.bake, b.killed, b.newID = baked(nil), true, func() string { return "h0123" }
-			made, err := b.Bake(ctx, testImageSpec, BuildInputs{Machine: testBuildMachine}, silently)
-			if err != nil {
+			if _, err := b.Bake(ctx, testImageSpec, BuildInputs{Machine: testBuildMachine}, silently); err != nil {
 				return err
 			}
-			_, err = b.Supersede(ctx, testImageSpec, made, silently)
+			if _, err := b.Collect(ctx, testImageSpec.Name, silently); err == nil {
+				return nil
+			}
+			_, err := b.Collect(context.WithoutCancel(ctx), testImageSpec.Name, silently) // the state has the image, so no run builds it again
 			return err
 		},
 		want: []string{"image " + testImageSpec.Image() + ": READY, base, held"}},
@@ -156,7 +158,7 @@ var scenarios = []scenario{
 			if err != nil || i == nil {
 				return err
 			}
-			_, err = p.Builder().Retire(ctx, testImageSpec.Name, i.Name, i.OwnerID, silently)
+			_, err = destroyImage(ctx, p.Builder(), *i)
 			return err
 		}},
 	{name: "destroy", prepare: func(c *cloud) { c.ensure(c.open(), modeltest.Cluster("a")) },

@@ -46,6 +46,7 @@ func ImageOf(row *computepb.Image) model.Image {
 	}
 	slices.Sort(i.UsedIn)
 	i.Retired = i.SpecName != "" && i.OwnerID != "" && i.AllLabels[model.LabelState] == model.Retired
+	i.Unfinished = i.AllLabels[model.LabelState] == model.Unfinished
 	state := row.GetDeprecated().GetState()
 	i.Deprecated = state != "" && state != "ACTIVE"
 	if locations := row.GetStorageLocations(); len(locations) > 0 {
@@ -86,10 +87,11 @@ func (c *Client) ListImages(ctx context.Context, filter string) (images []model.
 	return images, err
 }
 
-// InsertImage creates the image i of r from a machine's boot disk, which has the machine's name. The image has the disk's key.
+// InsertImage creates the image i of r from a machine's boot disk, which has the machine's name. The image has the disk's key,
+// and is labeled as unfinished.
 func (c *Client) InsertImage(ctx context.Context, r model.ImageSpec, i model.Image, from model.Instance) error {
-	row := &computepb.Image{Name: &i.Name, SourceDisk: new(c.zonal(from.Zone, "disks", from.Name)), Labels: r.LabelsFor(i), Description: new(imageDescription(i)),
-		ImageEncryptionKey: keyRow(from.BootKey)}
+	row := &computepb.Image{Name: &i.Name, SourceDisk: new(c.zonal(from.Zone, "disks", from.Name)), Description: new(imageDescription(i)),
+		Labels: model.With(r.LabelsFor(i), model.LabelState, model.Unfinished), ImageEncryptionKey: keyRow(from.BootKey)}
 	if r.Family != "" {
 		row.Family = &r.Family
 	}

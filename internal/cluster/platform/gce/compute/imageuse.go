@@ -19,16 +19,19 @@ func (c *Client) ImageUses(ctx context.Context) ([]model.ImageUse, error) {
 	if err != nil {
 		return nil, err
 	}
-	reserved, _, err := c.ListAddresses(ctx)
+	reserved, allowed, err := c.ListAddresses(ctx)
 	if err != nil {
 		return nil, err
 	}
-	templates, err := c.templateUses(ctx)
+	uses, err := c.templateUses(ctx)
 	if err != nil {
 		return nil, err
+	}
+	if !allowed {
+		uses = append(uses, model.ImageUse{By: "a lost client node, which cannot be ruled out without compute.addresses.list"})
 	}
 	have := model.Observed{Instances: l.Instances, Disks: l.Disks, Reserved: reserved, Unresponsive: l.Unresponsive}
-	return append(have.ImageUses(), templates...), nil
+	return append(have.ImageUses(), uses...), nil
 }
 
 // templateUses returns the images that global and regional instance templates name.

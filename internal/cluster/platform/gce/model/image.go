@@ -129,6 +129,8 @@ const (
 
 	// Retired is the LabelState of an image that its owner has given up; see retired.go.
 	Retired = "retired"
+	// Unfinished is the LabelState of an image until the last call of its build. No state records such an image.
+	Unfinished = "unfinished"
 )
 
 // Image is an image in the project.
@@ -146,6 +148,7 @@ type Image struct {
 	Location       string
 	UsedIn         []string // values of LabelUsedIn, sorted
 
+	Unfinished bool
 	Retired    bool // Holdfast has built it, and its owner has given it up
 	Deprecated bool // by anyone; obsolete images count too
 
