@@ -109,19 +109,22 @@ func TestSources(t *testing.T) {
 		key      = "wal_failover.mode"
 		setting  = settings.MaxSyncDuration
 		variable = api.VariableSource + "LIMIT"
+		unsure   = "the variable LIMIT: Restart the engine. If the value remains, remove the variable from the programs and drop-ins that start it"
 	)
-	command := additions{dropIns: []string{"/1.conf", "/2.conf"}}
+	gone := map[string][]string{"LIMIT": nil}
+	command := additions{dropIns: []string{"/1.conf", "/2.conf"}, variables: gone}
 	for name, tc := range map[string]struct {
 		attribute, source string
 		added             additions
 		want              string
 	}{
-		"the agent's file":        {key, own, command, "restart from " + own},
-		"a flag in the unit":      {key, "", additions{}, "restart from the command line"},
-		"a flag in a drop-in":     {key, "", command, "/2.conf: Remove /1.conf and /2.conf, run systemctl daemon-reload"},
-		"the default of a key":    {key, variable, command, "restart from the variable LIMIT"},
-		"a variable that is gone": {setting, variable, additions{}, "restart from the variable LIMIT"},
-		"a variable of a wrapper": {setting, variable, command, "/2.conf: Remove /1.conf and /2.conf, run systemctl daemon-reload"},
+		"the agent's file":             {key, own, command, "restart from " + own},
+		"a flag in the unit":           {key, "", additions{}, "restart from the command line"},
+		"a flag in a drop-in":          {key, "", command, "/2.conf: Remove /1.conf and /2.conf, run systemctl daemon-reload"},
+		"the default of a key":         {key, variable, command, "restart from the variable LIMIT"},
+		"a variable that is gone":      {setting, variable, additions{variables: gone}, "restart from the variable LIMIT"},
+		"a variable of unknown origin": {setting, variable, additions{}, unsure},
+		"a variable of a wrapper":      {setting, variable, command, unsure},
 		"a variable in a file": {setting, variable, additions{variables: map[string][]string{"LIMIT": {"/env"}}},
 			"/env: Remove the variable LIMIT from /env, run systemctl daemon-reload"},
 	} {

@@ -26,7 +26,7 @@ const agentEnvironment = "the environment of the host agent"
 // additions are what others have added to the start of the engine. They do not belong to the agent, which never removes them.
 type additions struct {
 	// dropIns replace the command line, and variables has the places that set an environment variable. The last element
-	// takes effect.
+	// takes effect. A variable is absent if its places could not be read.
 	dropIns   []string
 	variables map[string][]string
 }
@@ -36,6 +36,7 @@ func (a *Agent) additions(variables []string) additions {
 	found := additions{variables: map[string][]string{}}
 	if !a.opts.Systemd {
 		for _, name := range variables {
+			found.variables[name] = nil
 			if os.Getenv(name) != "" {
 				found.variables[name] = []string{agentEnvironment}
 			}
@@ -47,7 +48,9 @@ func (a *Agent) additions(variables []string) additions {
 		defer cancel()
 		found.dropIns = units.EngineOverrides("/")
 		for _, name := range variables {
-			found.variables[name] = units.EngineVariable(ctx, units.Local{}, "/", name)
+			if places, err := units.EngineVariable(ctx, units.Local{}, "/", name); err == nil {
+				found.variables[name] = places
+			}
 		}
 		return found
 	})
@@ -66,12 +69,16 @@ func (added additions) override(c agentapi.Change, source string, readsOwn bool)
 	o := override{Override: agentapi.Override{Attribute: c.Attribute, Actual: c.From, Wanted: c.To, File: source}}
 	variable, isVariable := strings.CutPrefix(source, api.VariableSource)
 	_, isSetting := settings.Lookup(c.Attribute)
-	switch places := added.variables[variable]; {
+	switch places, known := added.variables[variable]; {
 	case isVariable && !isSetting && readsOwn: // the variable is only a default for a key, which an apply restores
 		return override{}, false
 	case isVariable && len(places) > 0:
 		o.File = places[len(places)-1]
 		o.remedy = "Remove the variable " + variable + " from " + strings.Join(places, " and ") + ", " + reloadStep(places)
+	case isVariable && isSetting && (!known || len(added.dropIns) > 0):
+		// A wrapper may set it. A restart that does not remove it would fail every apply, so none is planned on a guess.
+		o.File = describeSource(source)
+		o.remedy = "Restart the engine. If the value remains, remove the variable from the programs and drop-ins that start it"
 	case len(added.dropIns) > 0:
 		if isVariable || source == "" {
 			o.File = added.dropIns[len(added.dropIns)-1]

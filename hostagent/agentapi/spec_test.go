@@ -120,17 +120,17 @@ func TestDiff(t *testing.T) {
 	b.Stores[0].Attrs = []string{"ssd", "fast"}
 	b.Stores[0].Disk = &Disk{FileSystem: "xfs", Mount: "/d", MinSizeBytes: 40 << 30}
 	want := []Change{
-		{"log.buffering.flush_trigger_size", "", "256KiB", false},
-		{"log.buffering.max_buffer_size", "", "1MiB", false},
-		{"log.buffering.max_staleness", "", "1s", false},
-		{"log.level", "info", "debug", false},
-		{"raft_logstore.backend", "wal", "boltdb", true},
-		{"servers.b.address", "127.0.1.2:8300", "127.0.1.9:8300", false},
-		{"side_disk.path", "/side", "", true},
-		{"stores.0.attrs", "ssd", "ssd,fast", true},
-		{"stores.0.disk.filesystem", "", "xfs", false},
-		{"stores.0.disk.min_size_bytes", "", "42949672960", false},
-		{"stores.0.disk.mount", "", "/d", false},
+		{Attribute: "log.buffering.flush_trigger_size", From: "", To: "256KiB"},
+		{Attribute: "log.buffering.max_buffer_size", From: "", To: "1MiB"},
+		{Attribute: "log.buffering.max_staleness", From: "", To: "1s"},
+		{Attribute: "log.level", From: "info", To: "debug"},
+		{Attribute: "raft_logstore.backend", From: "wal", To: "boltdb", Restart: true},
+		{Attribute: "servers.b.address", From: "127.0.1.2:8300", To: "127.0.1.9:8300"},
+		{Attribute: "side_disk.path", From: "/side", To: "", Restart: true},
+		{Attribute: "stores.0.attrs", From: "ssd", To: "ssd,fast", Restart: true},
+		{Attribute: "stores.0.disk.filesystem", From: "", To: "xfs"},
+		{Attribute: "stores.0.disk.min_size_bytes", From: "", To: "42949672960"},
+		{Attribute: "stores.0.disk.mount", From: "", To: "/d"},
 	}
 	if diff := cmp.Diff(want, Diff(a, b)); diff != "" {
 		t.Error(diff)
@@ -190,7 +190,7 @@ func TestPrevPath(t *testing.T) {
 	}
 	a, b := goodSpec(), goodSpec()
 	b.WALFailover.PrevPaths = Paths{"/a", "/b"}
-	if diff := cmp.Diff([]Change{{"wal_failover.prev_path", "", "/a,/b", false}}, Diff(a, b)); diff != "" {
+	if diff := cmp.Diff([]Change{{Attribute: "wal_failover.prev_path", From: "", To: "/a,/b"}}, Diff(a, b)); diff != "" {
 		t.Error(diff)
 	}
 }

@@ -27,22 +27,22 @@ func TestDiffSteps(t *testing.T) {
 	}{
 		{"nothing", func(*Spec) {}, nil},
 		{"a template", func(s *Spec) { s.Provision[0].File.Template = "bye {{.who}}" }, []Change{
-			{"provision.motd.file.template", Hidden, Hidden, false}}},
+			{Attribute: "provision.motd.file.template", From: Hidden, To: Hidden}}},
 		{"commands", func(s *Spec) { s.Provision[1].Shell.Inline = []string{"sysctl -w a=1,true"} }, []Change{
-			{"provision.tune.shell.inline", Hidden, Hidden, false}}},
+			{Attribute: "provision.tune.shell.inline", From: Hidden, To: Hidden}}},
 		{"a long value", func(s *Spec) { s.Provision[1].Shell.Env["A"] = strings.Repeat("x", 81) }, []Change{
-			{"provision.tune.shell.env.A", Hidden, Hidden, false}}},
+			{Attribute: "provision.tune.shell.env.A", From: Hidden, To: Hidden}}},
 		{"an added empty value", func(s *Spec) { s.Provision[1].Shell.Env["B"] = "" }, []Change{
-			{"provision.tune.shell.env.B", "", Hidden, false}}},
+			{Attribute: "provision.tune.shell.env.B", From: "", To: Hidden}}},
 		{"another secret", func(s *Spec) { s.Provision[1].Shell.SecretEnv["PW"] = "db2" }, []Change{
-			{"provision.tune.shell.secret_env.PW", Hidden, Hidden, false}}},
+			{Attribute: "provision.tune.shell.secret_env.PW", From: Hidden, To: Hidden}}},
 		{"the order", func(s *Spec) { s.Provision[0], s.Provision[1] = s.Provision[1], s.Provision[0] }, []Change{
-			{"provision", "motd, tune", "tune, motd", false}}},
+			{Attribute: "provision", From: "motd, tune", To: "tune, motd"}}},
 		{"a removed step", func(s *Spec) { s.Provision = s.Provision[:1] }, []Change{
-			{"provision.tune.shell.env.A", Hidden, "", false},
-			{"provision.tune.shell.inline", Hidden, "", false},
-			{"provision.tune.shell.secret_env.PW", Hidden, "", false},
-			{"provision.tune.timeout", Hidden, "", false}}},
+			{Attribute: "provision.tune.shell.env.A", From: Hidden, To: ""},
+			{Attribute: "provision.tune.shell.inline", From: Hidden, To: ""},
+			{Attribute: "provision.tune.shell.secret_env.PW", From: Hidden, To: ""},
+			{Attribute: "provision.tune.timeout", From: Hidden, To: ""}}},
 	} {
 		from, to := goodSpec(), goodSpec()
 		from.Provision, to.Provision = base(), base()

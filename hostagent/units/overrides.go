@@ -56,10 +56,14 @@ const ManagerEnvironment = "the environment of systemd"
 
 // EngineVariable returns the places that pass an environment variable to the engine at its next start: ManagerEnvironment,
 // drop-ins, and the environment files that those name. The last one takes effect.
-func EngineVariable(ctx context.Context, sys System, root, name string) []string {
+func EngineVariable(ctx context.Context, sys System, root, name string) ([]string, error) {
 	assigns := regexp.MustCompile(`(?m)^\s*([^#;\s].*[\t "'=])?` + regexp.QuoteMeta(name) + `\s*=`)
 	var places []string
-	if out, err := sys.Run(ctx, "systemctl", "show-environment"); err == nil && assigns.MatchString(out) {
+	out, err := sys.Run(ctx, "systemctl", "show-environment")
+	if err != nil {
+		return nil, err
+	}
+	if assigns.MatchString(out) {
 		places = append(places, ManagerEnvironment)
 	}
 	dropIns := engineDropIns(root)
@@ -71,5 +75,5 @@ func EngineVariable(ctx context.Context, sys System, root, name string) []string
 			named = append(named, paths...)
 		}
 	}
-	return append(places, matching(append(dropIns, named...), assigns)...)
+	return append(places, matching(append(dropIns, named...), assigns)...), nil
 }

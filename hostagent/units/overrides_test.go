@@ -40,8 +40,8 @@ func TestEngineVariable(t *testing.T) {
 	const dir = "etc/systemd/system/" + EngineUnit + ".d/"
 	root := t.TempDir()
 	if err := os.CopyFS(root, fstest.MapFS{
-		"run/systemd/system/service.d/1.conf": {Data: []byte("[Service]\nEnvironment=A=1 \"LIMIT=5s\"\n")},
-		dir + "2.conf":                        {Data: []byte("[Service]\nEnvironment=LIMIT=5s\n")},
+		"run/systemd/system/service.d/1.conf": {Data: []byte("[Service]\nEnvironment=\"LIMIT=5s\" A=1\n")},
+		dir + "2.conf":                        {Data: []byte("[Service]\nEnvironment=A=1 \\\n  LIMIT=5s\n")},
 		dir + "3.conf":                        {Data: []byte("[Service]\n# Environment=LIMIT=5s\nEnvironment=OTHER_LIMIT=5s LIMITS=1\nEnvironmentFile=-/etc/default/h*\n")},
 		"etc/default/holdfast":                {Data: []byte("A=1\nLIMIT=5s\n")},
 		"etc/default/hwclock":                 {Data: []byte("#LIMIT=5s\n")},
@@ -50,8 +50,9 @@ func TestEngineVariable(t *testing.T) {
 	}
 	files := []string{root + "/run/systemd/system/service.d/1.conf", root + "/" + dir + "2.conf", root + "/etc/default/holdfast"}
 	for environment, want := range map[string][]string{"PATH=/bin\n": files, "PATH=/bin\nLIMIT=5s\n": append([]string{ManagerEnvironment}, files...)} {
-		if diff := cmp.Diff(want, EngineVariable(t.Context(), managerWith{environment: environment}, root, "LIMIT")); diff != "" {
-			t.Error(diff)
+		got, err := EngineVariable(t.Context(), managerWith{environment: environment}, root, "LIMIT")
+		if diff := cmp.Diff(want, got); err != nil || diff != "" {
+			t.Error(err, diff)
 		}
 	}
 }
