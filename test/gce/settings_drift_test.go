@@ -273,6 +273,18 @@ func TestSettingsDrift(t *testing.T) {
 	undo()
 	d.expectOfApply("the override is removed", "convert its log from boltdb to wal")
 	d.expect("the log is converted", noDrift)
+
+	// An override with the configured value is invisible, until it defeats a change.
+	pinned := backend
+	pinned.other = backend.configured
+	m.dropIn("ExecStart=\n" + m.withFlag(pinned))
+	m.restart()
+	d.tf.File(t, "storage_override.tf", `resource "holdfast_cluster" "this" {
+  raft_logstore = { backend = "boltdb", verification = { enabled = true, interval = "2s" } }
+}`)
+	d.tf.RequireApplyError(t, "A change has not taken effect", "raft_logstore.backend is wal instead of boltdb")
+	d.expect("a change that an override has defeated", failedCheck, tuningDropIn)
+	d.tf.Apply(t)
 }
 
 // expectOfApply runs an operator's apply, which must succeed and print the texts.

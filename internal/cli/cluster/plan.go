@@ -22,7 +22,7 @@ disruptive step with the failure tolerance during it, and each refused change wi
 alternative.
 
 Exit status: 0, or 1 if the plan has errors. With -detailed-exitcode, 0 means no changes and 2 means
-changes, as in Terraform.
+changes, as in Terraform, and the status is 1 if there is only drift that no apply can repair.
 
   $ holdfast cluster plan cluster.hcl
   $ holdfast cluster plan -detailed-exitcode -json cluster.json`,
@@ -43,6 +43,8 @@ changes, as in Terraform.
 				return command.ExitCode(command.ExitFailed)
 			case *detailed && p.Action != manage.None:
 				return command.ExitCode(exitChanges)
+			case *detailed && p.Overridden:
+				return command.ExitCode(command.ExitFailed)
 			}
 			return nil
 		}
@@ -85,6 +87,8 @@ func printPlan(out io.Writer, c *manage.Cluster, p *manage.Plan) {
 	}
 	switch n := len(p.Changes); {
 	case len(p.Errors) > 0:
+	case p.Action == manage.None && p.Overridden:
+		fmt.Fprintf(out, "No changes, but the cluster %s has drift that no apply can repair.\n", c.Want.Name)
 	case p.Action == manage.None:
 		fmt.Fprintf(out, "No changes. The cluster %s matches the configuration.\n", c.Want.Name)
 	case n == 1:

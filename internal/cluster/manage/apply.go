@@ -7,10 +7,12 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"slices"
 	"strings"
 	"time"
 	"uuid"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/run"
@@ -79,6 +81,11 @@ func (c *Cluster) Apply(ctx context.Context, p *Plan, step func(format string, a
 		w.Ownership = &ownership
 		if err := w.Finished(after); err != nil {
 			return nil, err
+		}
+	}
+	if slices.ContainsFunc(p.Operations, func(o plan.Operation) bool { return len(o.Reasons) > 0 }) {
+		if defeated := p.Operations.Defeated(observe.Agents(after, w.Platform, c.Want.Names())); defeated != nil {
+			return nil, defeated
 		}
 	}
 	machines, err := w.Platform.Observe(after)

@@ -38,6 +38,8 @@ type Plan struct {
 	// Errors prevent the apply from starting.
 	Errors   []problem.Error `json:"errors"`
 	Warnings []problem.Error `json:"warnings"`
+	// Overridden means that an engine runs with a value that no apply repairs. A warning describes it.
+	Overridden bool `json:"overridden,omitempty"`
 
 	seen   *Observation
 	binary string // the path of the binary that the nodes shall run
@@ -88,6 +90,7 @@ func (c *Cluster) Plan(ctx context.Context) *Plan {
 	default:
 		c.planChanges(ctx, p)
 	}
+	p.Overridden = plan.Overrides(p.seen.Nodes) != nil
 	p.Summary = append(p.Operations.Summary(), p.Changes...)
 	if p.Action == Create {
 		p.Changes = append(p.Changes, p.Operations.Lines()...)

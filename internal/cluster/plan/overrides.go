@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -42,6 +43,32 @@ func (b Baseline) Overrides() *problem.Error {
 		return nil
 	}
 	return &problem.Error{What: "Nodes have drift that no apply can repair", Why: strings.Join(lines, "\n")}
+}
+
+// Overrides is Baseline.Overrides for an observation.
+func Overrides(nodes observe.Nodes) *problem.Error {
+	b := Baseline{Nodes: map[string]NodeBaseline{}}
+	for name, n := range nodes {
+		b.Nodes[name] = NodeBaseline{Responds: n.Reachable(), Overrides: overridesOf(n.Status)}
+	}
+	return b.Overrides()
+}
+
+// Defeated returns an error if overrides have kept completed operations from taking effect. A plan cannot foresee that, because an
+// override is invisible while it equals the configured value. The next plan no longer has those operations.
+func (ops Operations) Defeated(nodes observe.Nodes) *problem.Error {
+	affected := observe.Nodes{}
+	for _, o := range ops {
+		n := nodes[o.Node]
+		if slices.ContainsFunc(n.Status.Engine.Overridden, func(v agentapi.Override) bool { return slices.Contains(o.Reasons, v.Attribute) }) {
+			affected[o.Node] = n
+		}
+	}
+	p := Overrides(affected)
+	if p != nil {
+		p.What, p.Next = "A change has not taken effect", "All other steps of the apply are complete."
+	}
+	return p
 }
 
 // ForcedBackend returns the backend that overrides select, or the empty string.

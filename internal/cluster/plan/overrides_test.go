@@ -34,6 +34,11 @@ func TestForcedBackend(t *testing.T) {
 		if (p != nil) != forced || (forced && !strings.Contains(p.Why, "node a: /x overrides it: both values. Remove it.")) {
 			t.Errorf("with an override: %v; the report is %v", forced, p)
 		}
+		for reason, fails := range map[string]bool{"raft_logstore.backend": forced, reasonBinary: false} {
+			if p := (Operations{{Kind: KindRestart, Node: "a", Reasons: []string{reason}}}).Defeated(nodes); (p != nil) != fails {
+				t.Errorf("with an override: %v; after a restart for %s: %v", forced, reason, p)
+			}
+		}
 		if p := b.Next("an id", d, Observation{}).Overrides(); p != nil {
 			t.Errorf("a silent node is reported: %v", p)
 		}

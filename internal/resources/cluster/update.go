@@ -101,7 +101,9 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		}
 	}
 	v := r.afterApply(after, w, last, resp.Private, &resp.Diagnostics)
-	if p := (plan.Baseline{}).Next(w.ID, w.Want, v.seen).Overrides(); p != nil { // a restart may have activated one
+	if p := w.Plan.Defeated(v.seen.Nodes); p != nil && err == nil { // the state is still saved as planned, so that no step is repeated
+		defer resp.Diagnostics.Append(diags.Error(*p))
+	} else if p := plan.Overrides(v.seen.Nodes); p != nil { // a restart may have activated one
 		resp.Diagnostics.Append(diags.Warning(*p))
 	}
 	if err == nil {

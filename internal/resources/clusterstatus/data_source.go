@@ -81,8 +81,8 @@ func (d *DataSource) Schema(_ context.Context, _ datasource.SchemaRequest, resp 
 	resp.Schema = schema.Schema{
 		MarkdownDescription: "The health of a cluster and the current state of every node: agent, engine, leader and indexes. These values change at " +
 			"runtime, so an output that uses them shows a change in `terraform plan` after an election. If it refers to the " +
-			"cluster through local values, as in the example, it is read during the plan. With a direct reference, a postcondition or `depends_on`, " +
-			"it is read after the apply has changed the cluster.",
+			"cluster through local values, as in the example, it is read during the plan. With a direct reference, a postcondition, `depends_on` " +
+			"or a `location` that is not known yet, as for new machines with `ssh`, it is read after the apply has changed the cluster.",
 		Attributes: map[string]schema.Attribute{
 			"local":      env.LocalAttribute(),
 			"location":   env.LocationAttribute(),
