@@ -171,6 +171,34 @@ func TestBypassingClients(t *testing.T) {
 	f.journal.expectNone("the way back")
 }
 
+// TestFenceLiftedByMistake has a key with a later version in Holdfast than the one that Consul accepted after the switch.
+func TestFenceLiftedByMistake(t *testing.T) {
+	require(t)
+	f := newFleet(t, 1)
+	f.startAgents()
+	consul, app := f.direct(f.consuls[0]), f.clients[0].local(appToken)
+	app.must(http.MethodPut, "/v1/kv/both", "first")
+	app.must(http.MethodPut, "/v1/kv/deleted", "first")
+	g := f.openGuide()
+	g.prepareAll()
+	g.switchOver()
+	g.removeFence()
+	for _, m := range f.consuls {
+		f.direct(m).must(http.MethodPut, "/v1/agent/reload", "")
+	}
+	consul.await(http.MethodPut, "/v1/kv/both", "second")
+	consul.await(http.MethodDelete, "/v1/kv/deleted", "")
+	app.must(http.MethodPut, "/v1/kv/both", "third")
+
+	g.expectRefusal(g.backCommand(), "writes that Holdfast lacks (2)")
+	g.operate(g.backCommand() + " -overwrite")
+	for key, want := range map[string]string{"both": "third", "deleted": "first"} {
+		if got := consul.must(http.MethodGet, "/v1/kv/"+key+"?raw", ""); got != want {
+			t.Errorf("%s is %q, want %q", key, got, want)
+		}
+	}
+}
+
 // TestAbort abandons a move whose switch was refused, with the fence still in the files of Consul's servers.
 func TestAbort(t *testing.T) {
 	require(t)

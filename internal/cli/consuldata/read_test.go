@@ -72,6 +72,9 @@ func TestReadSnapshot(t *testing.T) {
 	if d := cmp.Diff([]migrateproto.Agent{{Node: "n1", Services: []string{"web"}}}, s.Agents); d != "" || s.Index != 12426 || len(s.Objects) != 6 {
 		t.Fatalf("%s%+v", d, s)
 	}
+	if _, ok := s.Tombstones["deleted"]; !ok || len(s.Tombstones) != 1 {
+		t.Errorf("the tombstones are %v", s.Tombstones)
+	}
 	node, service, check, token := s.Objects[0], s.Objects[1], s.Objects[2], s.Objects[3]
 	if node.Host.Meta["external-node"] != "true" || service.Service.Port != 5432 || string(check.Check.Definition) != `{"Interval":"10s","TCP":"db1:5432"}` {
 		t.Errorf("%+v %+v %s", node.Host, service.Service, check.Check.Definition)

@@ -17,8 +17,8 @@ type Aborted struct {
 	Objects int `json:"deleted_objects"`
 	// KeptTokens are the accessors of copied tokens that remain.
 	KeptTokens []string `json:"kept_tokens"`
-	// Unchecked names the servers of Consul whose files may still have the fence of a move. The caller of Abort sets it.
-	Unchecked []string `json:"unchecked_servers,omitempty"`
+	// Unchecked says why the fence of a move may still be in the files of Consul's servers. The caller of Abort sets it.
+	Unchecked string `json:"fence_unchecked,omitempty"`
 }
 
 // Abort deletes what an incomplete migration has created, and opens the target to clients. Keys and objects that the

@@ -337,8 +337,8 @@ func (s *FencedServer) awaitOpen(ctx context.Context) {
 }
 
 // Uncover finds a fence that waits in a server's files. Consul shows them only by applying them, so Uncover reloads one server at
-// a time, and stops at the first that is then fenced. Remains describes that one. The others keep serving, because a leader hands
-// over before its turn. unchecked names the servers that do not respond, and a leader that cannot hand over.
+// a time, and stops at the first that is then fenced. The others keep serving, because a leader hands
+// over before its turn. unchecked names the servers that do not respond or reload, and a leader that cannot hand over.
 func (f Fleet) Uncover(ctx context.Context) (fence Fence, unchecked []string, err error) {
 	fence, err = f.Lift(ctx)
 	if err != nil {
@@ -353,7 +353,7 @@ func (f Fleet) Uncover(ctx context.Context) (fence Fence, unchecked []string, er
 		}
 	}
 	for _, s := range order {
-		if fence.Remains() != "" {
+		if fence.Any() {
 			break
 		}
 		reloadable := s.Err == nil && !s.reloaded

@@ -50,9 +50,10 @@ func (c *consul) sessions(ctx context.Context) ([]api.Session, error) {
 	return all, nil
 }
 
-// HoldLocks makes Consul's sessions and locks stand for the given ones, and restarts their TTLs. It destroys all other sessions.
-// No key's value changes, but a missing key is created empty. It may be repeated.
-func (f Fleet) HoldLocks(ctx context.Context, sessions []migrateproto.Session) error {
+// HoldLocks makes Consul's sessions and locks stand for the given ones, and restarts their TTLs. It destroys all other sessions,
+// except those that clients have created after the index of the receipt, which also keep their locks. No key's value changes, but a
+// missing key is created empty. It may be repeated.
+func (f Fleet) HoldLocks(ctx context.Context, sessions []migrateproto.Session, receipt *migrateproto.Receipt) error {
 	existing, err := f.Sessions(ctx)
 	if err != nil {
 		return err
@@ -62,7 +63,9 @@ func (f Fleet) HoldLocks(ctx context.Context, sessions []migrateproto.Session) e
 		return err
 	}
 	known := map[string]string{} // the ID in Consul, by the ID that it stands for
+	ofClients := map[string]bool{}
 	for i := range existing {
+		ofClients[existing[i].ID] = receipt != nil && receipt.Index > 0 && existing[i].CreateIndex > receipt.Index && !IsStandIn(&existing[i])
 		known[existing[i].ID] = existing[i].ID
 		if original, ok := strings.CutPrefix(existing[i].Name, standInPrefix); ok {
 			known[original] = cmp.Or(known[original], existing[i].ID)
@@ -83,10 +86,10 @@ func (f Fleet) HoldLocks(ctx context.Context, sessions []migrateproto.Session) e
 			holders[string(key)] = ids[i]
 		}
 	}
-	if err := f.setHolders(ctx, holders); err != nil {
+	if err := f.setHolders(ctx, holders, ofClients); err != nil {
 		return err
 	}
-	ended := slices.DeleteFunc(existing, func(s api.Session) bool { return kept[s.ID] })
+	ended := slices.DeleteFunc(existing, func(s api.Session) bool { return kept[s.ID] || ofClients[s.ID] })
 	return inParallel(ctx, len(ended), func(ctx context.Context, i int) error {
 		_, err := f.c.do(ctx, request{method: http.MethodPut, path: "/v1/session/destroy/" + ended[i].ID}, nil)
 		return err
@@ -118,8 +121,8 @@ func (f Fleet) revive(ctx context.Context, s *migrateproto.Session, id string, s
 	return created.ID, err
 }
 
-// setHolders gives each key of holders to its session, and releases all other locks.
-func (f Fleet) setHolders(ctx context.Context, holders map[string]string) error {
+// setHolders gives each key of holders to its session, and releases all other locks. It spares those of the sessions in spared.
+func (f Fleet) setHolders(ctx context.Context, holders map[string]string, spared map[string]bool) error {
 	var wrong []*migrateproto.Key
 	listed := map[string]bool{}
 	err := f.c.Keys(ctx, func(k *migrateproto.Key) error {
@@ -127,7 +130,7 @@ func (f Fleet) setHolders(ctx context.Context, holders map[string]string) error 
 		if held {
 			listed[string(k.Name)] = true
 		}
-		if k.Session != holder && k.Unsupported == "" {
+		if k.Session != holder && !spared[k.Session] && k.Unsupported == "" {
 			wrong = append(wrong, k)
 		}
 		return nil

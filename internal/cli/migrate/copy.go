@@ -38,14 +38,18 @@ func NewCopy(source Source, from *Info, target Target, to *Info, o *Options, gua
 // Plan compares the clusters, and returns an error if the copy needs more consent. It writes nothing.
 func (c *Copy) Plan(ctx context.Context) error { return c.r.explain(c.r.prepare(ctx)) }
 
-// Newer compares the clusters, and returns what clients have changed in a Consul target since the switch. It needs no consent.
-func (c *Copy) Newer(ctx context.Context) ([]Item, error) {
+// Compare is like Plan, but needs no consent.
+func (c *Copy) Compare(ctx context.Context) error {
 	err := c.r.prepare(ctx)
-	lacksConsent := slices.ContainsFunc([]error{ErrConflict, ErrUnsupported, ErrWiderAccess, ErrNoReceipt}, func(e error) bool { return errors.Is(err, e) })
-	if err != nil && !lacksConsent {
-		return nil, err
+	if slices.ContainsFunc([]error{ErrConflict, ErrUnsupported, ErrWiderAccess, ErrNoReceipt}, func(e error) bool { return errors.Is(err, e) }) {
+		return nil
 	}
-	return slices.DeleteFunc(slices.Clone(c.r.report.Kept), func(i Item) bool { return i.Reason != changedInConsul && i.Reason != newer.reason() }), nil
+	return err
+}
+
+// Newer returns what clients have changed in a Consul target since the switch, as of the last comparison.
+func (c *Copy) Newer() []Item {
+	return slices.DeleteFunc(slices.Clone(c.r.report.Kept), func(i Item) bool { return i.Reason != changedInConsul && i.Reason != newer.reason() })
 }
 
 // RaiseIndex raises the index of a Consul target above the source's.

@@ -90,7 +90,7 @@ func (n *newerKeys) observe(k *migrateproto.Key, digest migrateproto.Digest) {
 	case known.exists:
 		changed = digest != known.digest
 	default: // HoldLocks creates a missing key empty
-		changed = len(k.Value) > 0
+		changed = len(k.Value) > 0 || k.Flags != 0
 	}
 	known.newer = known.newer || changed
 	known.keyVersion = keyVersion{k.ModifyIndex, k.Session}
@@ -203,9 +203,27 @@ func (f *findings) subtract(refused []refusedWrite) {
 	f.deleted = slices.DeleteFunc(f.deleted, func(i Item) bool { return i.Kind == migrateproto.KindKey && undeleted[i.Name] })
 }
 
-// isNewer reports whether a client has changed an object of the target since the switch. Consul has no conditional writes of
-// objects, so this is as of the read that precedes each pass.
-func (r *runner) isNewer(o *migrateproto.Object) bool {
-	alias, _ := aliasOf(o)
-	return r.newer != nil && r.newer.afterSwitch(o.ModifyIndex) && !r.written[o.Folded()] && !r.written[alias]
+// isNewer reports whether a client has changed the target's version of an object since the switch. old is that version, or nil.
+// Consul has no conditional writes of objects, so this is as of the read that precedes each pass.
+func (r *runner) isNewer(o, old *migrateproto.Object) bool {
+	switch {
+	case r.newer == nil:
+		return false
+	case old == nil: // other objects also disappear with those that the copy deletes
+		return r.tokens[o.Folded()]
+	}
+	alias, _ := aliasOf(old)
+	return r.newer.afterSwitch(old.ModifyIndex) && !r.written[old.Folded()] && !r.written[alias]
+}
+
+// rememberTokens records the target's tokens that the copy will not remove, so that it brings back none that a client deletes.
+func (r *runner) rememberTokens(target objects, plan *objectPlan) {
+	for i := range target {
+		if o := &target[i]; o.Token != nil && o.Token.AuthMethod == "" {
+			r.tokens[o.Folded()] = true
+		}
+	}
+	for _, ref := range plan.delete {
+		delete(r.tokens, ref.Folded())
+	}
 }

@@ -167,6 +167,9 @@ func (r *runner) planObjects(ctx context.Context, from *migrateproto.Tables) (*o
 	r.occupied = r.occupied || slices.ContainsFunc(target, func(o migrateproto.Object) bool { return !o.Kind.IsACL() && !r.isCopied(&o) })
 	plan := decide(source, target, to.Sessions, c)
 	plan.warnings = remarks
+	if r.newer != nil {
+		r.rememberTokens(target, plan)
+	}
 	if r.to.Product == Holdfast {
 		plan.withdrawals = missingWithdrawals(from.Withdrawals, to.Withdrawals, r.occupied || r.Online)
 	}

@@ -22,8 +22,8 @@ type consent struct {
 	// copied reports whether an object follows the source, so that it needs no consent. created reports whether the migration has
 	// created it in a closed target, so that nothing is lost with it.
 	copied, created func(*migrateproto.Object) bool
-	// newer, if set, reports whether the target's version must stay, because it was written after the source's.
-	newer func(*migrateproto.Object) bool
+	// newer, if set, reports whether the target's version of an object, which may be nil, is later than the source's.
+	newer func(o, old *migrateproto.Object) bool
 	// needed holds the objects that cannot be deleted yet: the migration would lock itself out.
 	needed map[migrateproto.Ref]bool
 	// kept is the result of retain.
@@ -81,7 +81,7 @@ func planObjects(source, target objects, c *consent) *objectPlan {
 			}
 			continue
 		}
-		if old != nil && c.newer != nil && c.newer(old) {
+		if c.newer != nil && c.newer(&o, old) {
 			p.keep(Item{o.Kind, nameOf(&o), changedInConsul})
 			continue
 		}

@@ -75,6 +75,7 @@ type runner struct {
 	lastKeys   *keyPass
 	copied     map[migrateproto.Ref]bool
 	written    map[migrateproto.Ref]bool // the part of copied that this process has sent
+	tokens     map[migrateproto.Ref]bool // see rememberTokens
 	history    history
 	receipt    *migrateproto.Receipt // of the last comparison that found nothing to copy
 	occupied   bool                  // the target has data of its own
@@ -117,7 +118,7 @@ func Run(ctx context.Context, source Source, from Info, target Target, to Info, 
 func newRunner(source Source, from *Info, target Target, to *Info, o *Options) *runner {
 	return &runner{
 		Options: *o, source: source, target: target, from: *from, to: *to, pending: to.Pending, lastKeys: &keyPass{}, history: historyOf(from, to, o),
-		copied: map[migrateproto.Ref]bool{}, written: map[migrateproto.Ref]bool{},
+		copied: map[migrateproto.Ref]bool{}, written: map[migrateproto.Ref]bool{}, tokens: map[migrateproto.Ref]bool{},
 		report: &Report{Source: from.Name(), Target: to.Name(), DryRun: o.DryRun, Warnings: warnings(from, to)},
 	}
 }

@@ -6,6 +6,7 @@ package move
 import (
 	"context"
 	"errors"
+	"fmt"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
@@ -26,7 +27,11 @@ func (m *Mover) SwitchBack(ctx context.Context) error {
 		return err
 	}
 	start, served := time.Now(), m.move.Phase == migrateproto.Switched
-	if err := m.step(ctx, &migrateproto.Step{To: migrateproto.Returning}); err != nil {
+	returning := &migrateproto.Step{To: migrateproto.Returning}
+	if served { // a process that resumes then compares Consul with its present state
+		returning.Received = m.consul.Index()
+	}
+	if err := m.step(ctx, returning); err != nil {
 		return err
 	}
 	fence, err := m.lift(ctx)
@@ -71,8 +76,7 @@ func (m *Mover) startBack(ctx context.Context) error {
 	if err := m.persist(ctx, m.fleet.Freeze); err != nil {
 		return err
 	}
-	m.copy = m.newCopyBack()
-	if err := m.persist(ctx, m.copy.Plan); err != nil {
+	if err := m.planBack(ctx); err != nil {
 		return err
 	}
 	return m.persist(ctx, func(ctx context.Context) error {
@@ -82,6 +86,29 @@ func (m *Mover) startBack(ctx context.Context) error {
 		}
 		return m.copy.RaiseIndex(ctx, isClosed(fence))
 	})
+}
+
+// planBack compares the clusters. What Consul has accepted while Holdfast served is not known to be the later version, so only the
+// operator can decide about it.
+func (m *Mover) planBack(ctx context.Context) error {
+	m.copy = m.newCopyBack()
+	if err := m.persist(ctx, m.copy.Plan); err != nil {
+		return err
+	}
+	newer := m.copy.Newer()
+	switch {
+	case len(newer) == 0 || m.move.Phase != migrateproto.Switched:
+		return nil
+	case !m.options.Overwrite:
+		return refusal(acceptedWrites(newer), "Repeat in Holdfast those that you want to keep. Then add -overwrite, which replaces or deletes them.")
+	}
+	m.holdfast.Info.Receipt.Index = m.consul.Index()
+	m.copy = m.newCopyBack()
+	return m.persist(ctx, m.copy.Plan)
+}
+
+func acceptedWrites(newer []migrate.Item) string {
+	return fmt.Sprintf("Consul has accepted writes that Holdfast lacks (%d), such as of %s %.80q", len(newer), newer[0].Kind, newer[0].Name)
 }
 
 // checkBack returns an error unless only client nodes use Consul, and no write from before the switch can still reach it.
@@ -125,5 +152,5 @@ func (m *Mover) holdLocks(ctx context.Context) error {
 	if err := m.unchanged(ctx); err != nil {
 		return err
 	}
-	return m.fleet.HoldLocks(ctx, withDelays(m.copy.Sessions(), m.copy.Delays(), m.copy.Has))
+	return m.fleet.HoldLocks(ctx, withDelays(m.copy.Sessions(), m.copy.Delays(), m.copy.Has), m.holdfast.Info.Receipt)
 }

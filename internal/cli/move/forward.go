@@ -300,20 +300,18 @@ func (m *Mover) stay(ctx context.Context) error {
 	if !fence.Enforced() {
 		return notEnforced(fence)
 	}
-	var newer []migrate.Item
-	err = m.persist(ctx, func(ctx context.Context) (err error) {
+	back := m.newCopyBack()
+	err = m.persist(ctx, func(ctx context.Context) error {
 		if err := m.fleet.Freeze(ctx); err != nil {
 			return err
 		}
-		newer, err = m.newCopyBack().Newer(ctx)
-		return err
+		return back.Compare(ctx)
 	})
 	if err != nil {
 		return err
 	}
-	if len(newer) > 0 {
-		why := fmt.Sprintf("Consul has accepted writes that Holdfast lacks (%d), such as of %s %.80q", len(newer), newer[0].Kind, newer[0].Name)
-		return refusal(why, removeFence+" Then complete the way back, and switch again.")
+	if newer := back.Newer(); len(newer) > 0 {
+		return refusal(acceptedWrites(newer), removeFence+" Then complete the way back, and switch again.")
 	}
 	if err := m.step(ctx, &migrateproto.Step{To: migrateproto.Switched, Received: m.consul.Index()}); err != nil {
 		return err

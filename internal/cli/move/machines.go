@@ -90,6 +90,8 @@ func unprepared(agent, node *migrateproto.Agent, hasSession, compareHealth bool)
 		return Machine{Reason: node.Problem, lagging: true}
 	case node.ServedBy != migrateproto.Consul:
 		return Machine{Reason: "its client node has not adopted the agent's state: check consul_agent and the node's log", lagging: true}
+	case node.Release == "": // with 0.6.0, DNS would fail under the fence
+		return Machine{Reason: "its client node or a server runs Holdfast 0.6.0: upgrade them"}
 	case !compareHealth:
 		return Machine{}
 	}

@@ -18,7 +18,7 @@ func TestRemaining(t *testing.T) {
 	agent := migrateproto.Agent{Node: "Web-1", Alive: true, Healthy: web}
 	server := migrateproto.Agent{Node: "web-1", Alive: true, Server: true}
 	node := func(change func(*migrateproto.Agent)) agents {
-		n := migrateproto.Agent{Node: "web-1", Alive: true, Healthy: web, ServedBy: migrateproto.Consul}
+		n := migrateproto.Agent{Node: "web-1", Alive: true, Healthy: web, ServedBy: migrateproto.Consul, Release: "8"}
 		change(&n)
 		return agents{n}
 	}
@@ -37,6 +37,7 @@ func TestRemaining(t *testing.T) {
 		{name: "dead agent", survey: survey{consul: agents{{Node: "web-1"}}}},
 		{name: "ordinary node", survey: survey{consul: agents{agent}, holdfast: node(func(n *migrateproto.Agent) { n.ServedBy = "" })}, want: "not adopted"},
 		{name: "node that has not returned", survey: survey{consul: agents{agent}, holdfast: switched}, want: "not adopted"},
+		{name: "old node", survey: survey{consul: agents{agent}, holdfast: node(func(n *migrateproto.Agent) { n.Release = "" })}, want: "0.6.0"},
 		{name: "problem", survey: survey{consul: agents{agent}, holdfast: node(func(n *migrateproto.Agent) { n.Problem = "bypassed" })}, want: "bypassed"},
 		{name: "missing service", survey: survey{consul: agents{agent}, holdfast: node(func(n *migrateproto.Agent) { n.Healthy = nil })}, want: `"web"`},
 		{name: "maintenance only in Consul", survey: survey{consul: agents{{Node: "web-1", Alive: true, Healthy: map[string]bool{"web": false}}}, holdfast: prepared}, want: `"web"`},

@@ -334,8 +334,9 @@ func (m *Mover) Withdraw(ctx context.Context) (unchecked []string, _ error) {
 		fence, unchecked, err = m.fleet.Uncover(ctx)
 		return fence, err
 	})
-	if err == nil && fence.Remains() != "" {
-		err = fenceRefusal(fence, "the fence is still in Consul's files: after a reload, "+fence.Remains(), removeFence)
+	if err == nil && fence.Any() {
+		next := removeFence + " Then run the command again without delay, which lifts it: Consul stops if a fenced server becomes its leader."
+		err = refusal("the fence is still in Consul's files: after a reload, "+fence.Remains(), next)
 	}
 	return unchecked, err
 }

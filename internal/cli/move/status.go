@@ -63,7 +63,7 @@ func withConsent(command string, c *migrateproto.Consent) string {
 const (
 	addFence    = "Add " + migrate.MoveFence + " to the configuration of each server of Consul, without a reload."
 	removeFence = "Remove the fence from the configuration of each server of Consul, without a reload."
-	fenceAgain  = "Add " + migrate.MoveFence + " to each server of Consul, and reload them: a client that reaches Consul directly gets old data."
+	fenceAgain  = "Add " + migrate.MoveFence + " to each server of Consul, and reload them: a client that reaches Consul directly gets old data. Then run " + switchCommand + "."
 	allowReload = "Correct the configuration of each server that refuses the reload, or use a token with agent write."
 	startServer = "Start the servers of Consul that do not respond, or remove them from their cluster."
 )
@@ -134,7 +134,7 @@ func advise(phase migrateproto.Phase, ready bool, fence fenceState) advice {
 		if fence.open > 0 || fence.readable > 0 {
 			return advice{fenceAgain, finalizeCommand, backCommand}
 		}
-		return advice{"Verify your applications. There is no way back afterwards.", finalizeCommand, backCommand}
+		return advice{"If " + switchCommand + " did not complete, run it again. Verify your applications. There is no way back afterwards.", finalizeCommand, backCommand}
 	case migrateproto.Returning:
 		return advice{removeFence, backCommand, switchCommand}
 	default:

@@ -262,7 +262,7 @@ func (o *migrateOptions) confirm() error {
 }
 
 func (o *migrateOptions) runAbort(ctx context.Context, target migrate.Target, info migrate.Info) error {
-	var unchecked []string
+	var unchecked string
 	if info.Move.Phase == migrateproto.Preparing {
 		var err error
 		unchecked, err = o.withdraw(ctx, move.Cluster{Target: target, Info: info})
@@ -285,8 +285,8 @@ func (o *migrateOptions) runAbort(ctx context.Context, target migrate.Target, in
 	if len(done.KeptTokens) > 0 {
 		fmt.Fprintf(o.Env.Stdout, "Copied management tokens remain: %s\n", strings.Join(done.KeptTokens, ", "))
 	}
-	if len(unchecked) > 0 {
-		printable.Fprintf(o.Env.Stdout, "These servers of Consul could not be checked: %s. If you have added it, remove the fence from their files, or their next reload stops Consul.\n", strings.Join(unchecked, ", "))
+	if unchecked != "" {
+		printable.Fprintf(o.Env.Stdout, "Consul could not be checked for the fence: %s\nIf you have added it, remove the fence from the files of its servers, or their next reload stops Consul.\n", unchecked)
 	}
 	return nil
 }

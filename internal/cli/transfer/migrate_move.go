@@ -10,6 +10,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/move"
@@ -159,21 +160,24 @@ func (o *migrateOptions) takeStep(ctx context.Context, mover *move.Mover, now *m
 	return step(ctx)
 }
 
-// withdraw checks Consul's servers before the abort of a move, and returns the names of those that it could not check. The move
-// can be aborted without Consul, which may be gone.
-func (o *migrateOptions) withdraw(ctx context.Context, holdfast move.Cluster) (unchecked []string, _ error) {
+// withdraw checks Consul's servers before the abort of a move, and returns why it could not check all, or "". The move can
+// be aborted without Consul, which may be gone.
+func (o *migrateOptions) withdraw(ctx context.Context, holdfast move.Cluster) (unchecked string, _ error) {
 	o.Progress = printableProgress(o.Env)
 	consul, done, unreachable := o.connectConsul(ctx)
 	defer done()
 	if unreachable != nil {
-		o.Progress("The servers of Consul are not checked for the fence: %v", unreachable)
-		return []string{"all"}, ctx.Err()
+		return unreachable.Error(), ctx.Err()
 	}
 	mover, err := move.New(ctx, holdfast, consul, &o.Options)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
-	return mover.Withdraw(ctx)
+	servers, err := mover.Withdraw(ctx)
+	if len(servers) > 0 {
+		unchecked = "no reload was possible on " + strings.Join(servers, ", ")
+	}
+	return unchecked, err
 }
 
 // phaseTexts say which cluster serves.

@@ -172,14 +172,16 @@ type Agent struct {
 	Server bool `json:"server,omitempty"`
 	// Healthy reports for the ID of each of its service instances whether DNS returns it.
 	Healthy map[string]bool `json:"healthy,omitempty"`
-	// ServedBy and Problem are the report of a client node in front of a Consul agent.
+	// ServedBy, Release and Problem are the report of a client node in front of a Consul agent.
 	ServedBy Cluster `json:"served_by,omitempty"`
+	Release  string  `json:"release,omitempty"`
 	Problem  string  `json:"problem,omitempty"`
 }
 
 // AgentOf describes a node from its entries in the catalog of either product.
 func AgentOf(node *api.Node, services []api.NodeService, checks []api.HealthCheck) Agent {
 	a := Agent{Node: node.Node, ID: node.ID, Healthy: map[string]bool{}, ServedBy: Cluster(node.Meta[MetaServedBy]), Problem: node.Meta[MetaProblem]}
+	a.Release = node.Meta[MetaRelease]
 	critical := map[string]bool{} // by service ID, which is empty for the node
 	for i := range checks {
 		check := &checks[i]

@@ -125,6 +125,8 @@ const (
 	// until it has adopted the agent's state once, after a switch while the agent has yet to answer a write, and after the move is
 	// finalized.
 	MetaServedBy = "holdfast-move-served-by"
+	// MetaRelease accompanies MetaServedBy, and is the node's build.Release. The nodes of 0.6.0 omit it.
+	MetaRelease = "holdfast-move-release"
 	// MetaProblem says why the machine is not ready for the switch, in at most 512 bytes. It is absent if the machine is ready.
 	MetaProblem = "holdfast-move-problem"
 )

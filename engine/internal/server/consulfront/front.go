@@ -218,12 +218,12 @@ func (f *Front) endForwarded(req *http.Request) {
 	delete(f.mu.forwarded, req)
 }
 
-// hasAbandoned reports whether the agent has yet to answer a write to a path, whose client has left.
+// hasAbandoned reports whether the agent has yet to answer a write whose client has left, and which overlaps one to a path.
 func (f *Front) hasAbandoned(path string) bool {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for req := range f.mu.forwarded {
-		if req.URL.Path == path && req.Context().Err() != nil {
+		if req.Context().Err() != nil && overlap(req.URL.Path, path) {
 			return true
 		}
 	}

@@ -224,7 +224,9 @@ func TestAbandonedWriteIsOutstanding(t *testing.T) {
 	onMachine(t, func(m *machine) {
 		abandon(m)
 		later := m.call("PUT", key, "new")
-		m.is(m.call("PUT", key+"2", "other"), "200 agent")
+		txn := m.call("PUT", txnPath, "")
+		m.is(txn, waiting)
+		m.is(m.call("PUT", "/v1/kv/other", "other"), "200 agent")
 		pass(2 * retryTime)
 		m.is(later, "200 agent")
 		m.expect("agent applies other", "agent applies old", "agent applies new")

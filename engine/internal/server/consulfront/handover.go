@@ -8,9 +8,11 @@ import (
 	"context"
 	"errors"
 	"maps"
+	"strconv"
 	"strings"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -249,6 +251,7 @@ func (k *keeper) report() {
 	}
 	if !s.over() && !writesRemain && (k.adopted || s.owner == migrateproto.Holdfast) {
 		meta[migrateproto.MetaServedBy] = string(s.owner)
+		meta[migrateproto.MetaRelease] = strconv.Itoa(int(build.Current))
 	}
 	if maps.Equal(meta, k.reported) {
 		return

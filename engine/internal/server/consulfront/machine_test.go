@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -312,6 +313,11 @@ func (m *machine) SetPassive(passive bool) { m.note("passive " + strconv.FormatB
 func (m *machine) Report(meta map[string]string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
+	if (meta[migrateproto.MetaRelease] == "") != (meta[migrateproto.MetaServedBy] == "") {
+		m.t.Errorf("the report %v has only one of the release and the cluster", meta)
+	}
+	meta = maps.Clone(meta)
+	delete(meta, migrateproto.MetaRelease)
 	m.reports = append(m.reports, meta)
 }
 

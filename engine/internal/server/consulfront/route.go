@@ -105,6 +105,7 @@ const (
 	agentPath = "/v1/agent/"
 	renewPath = "/v1/session/renew/"
 	txnPath   = "/v1/txn"
+	keysPath  = "/v1/kv/"
 )
 
 // ownPaths are the prefixes of Holdfast's own status and administration, which Consul lacks.
@@ -142,6 +143,12 @@ func classify(method, path string, body []byte) kind {
 		return renewal
 	}
 	return write
+}
+
+// overlap reports whether the writes to two paths may change the same key. A deletion may be recursive.
+func overlap(a, b string) bool {
+	changesKeys := func(path string) bool { return path == txnPath || strings.HasPrefix(path, keysPath) }
+	return changesKeys(a) && changesKeys(b) && (a == txnPath || b == txnPath || strings.HasPrefix(a, b) || strings.HasPrefix(b, a))
 }
 
 var readVerbs = []string{"get", "get-or-empty", "get-tree", "check-index", "check-session", "check-not-exists"}
