@@ -25,6 +25,7 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	var m model.Cluster
 	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
 	r.env.Unplanned.Remove(m.ID.ValueString())
+	resp.Diagnostics.Append(r.env.Default.Retire(m.ID.ValueString()))
 	where, ok := m.DesiredLocation(ctx, &resp.Diagnostics)
 	if !ok || resp.Diagnostics.HasError() {
 		return

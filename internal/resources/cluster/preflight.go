@@ -40,7 +40,7 @@ func (r *Resource) planNew(ctx context.Context, req resource.ModifyPlanRequest, 
 	}
 	tainted := !replaces && r.checkTainted(ctx, &m, &resp.Diagnostics)
 	if at, known := m.DesiredLocation(ctx, &resp.Diagnostics); known {
-		r.env.Default.Expect(at, replaces || tainted)
+		resp.Diagnostics.Append(r.env.Default.Expect(at, replaces || tainted))
 	}
 	if (replaces || tainted) && m.BinaryVersion.IsUnknown() {
 		resp.Diagnostics.Append(diags.Error(plan.UnknownPin("the cluster is destroyed")))

@@ -50,7 +50,7 @@ func observeCluster(ctx context.Context, p platform.Platform, id string, d spec.
 		v.warnings = append(v.warnings, problem.From("The machines of the cluster could not be observed", err, ""))
 		v.failures = append(v.failures, fmt.Errorf("the machines: %w", err))
 	}
-	places := instances.WithReserved(ctx, p, id, d, machines)
+	places, _ := instances.WithReserved(ctx, p, id, d, machines) // the observation of the platform reports a failure
 	v.endpoints, v.instances = d.Endpoints(places), instances.Of(d, places)
 	v.specs = d.NodeSpecs(id, machines)
 	v.seen.Machines = machines

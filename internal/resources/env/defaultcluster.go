@@ -4,6 +4,7 @@
 package env
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync"
@@ -28,6 +29,10 @@ type DefaultCluster struct {
 		sync.Mutex
 		searched bool
 		found    occupant
+		// supplied is the last known ID that a resource has got.
+		supplied string
+		// retired is the ID of a cluster that the apply destroys.
+		retired string
 	}
 }
 
@@ -43,16 +48,37 @@ type occupant struct {
 // searchTimeout allows for the start of tunnels.
 const searchTimeout = time.Minute
 
-// Expect records that the plan creates a cluster at l. The resources that depend on it are planned afterwards.
-func (d *DefaultCluster) Expect(l spec.Location, replaces bool) {
+// Expect records that the plan creates a cluster at l. The resources that depend on it are planned afterwards. It refuses a
+// replacement if one was planned before, which would be lost unnoticed.
+func (d *DefaultCluster) Expect(l spec.Location, replaces bool) diag.Diagnostic {
 	own, err := spec.ParseLocation(d.Location.ValueString())
 	if err != nil || own.String() != l.String() {
-		return
+		return nil
 	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mu.found.created = true
 	d.mu.found.replaced = replaces
+	if replaces && d.mu.supplied != "" {
+		return unordered()
+	}
+	return nil
+}
+
+// Retire records that the apply destroys a cluster, so that no resource is created in it. It refuses that if one was already.
+func (d *DefaultCluster) Retire(id string) diag.Diagnostic {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if id != "" && d.mu.supplied == id {
+		return unordered()
+	}
+	d.mu.retired = id
+	return nil
+}
+
+func unordered() diag.Diagnostic {
+	return diags.Error(problem.Error{What: "A resource does not wait for its cluster", Why: "it uses this cluster as the provider's default, and would be lost with it",
+		Next: "Add this cluster to the depends_on of all resources without a location. The cluster was not changed."})
 }
 
 func (d *DefaultCluster) forget() {
@@ -60,28 +86,30 @@ func (d *DefaultCluster) forget() {
 	defer d.mu.Unlock()
 	d.mu.searched = false
 	d.mu.found = occupant{}
+	d.mu.retired = "" // a failed creation may continue under its ID
 }
 
 // DefaultID returns the cluster_id that a plan gives to a resource of the default cluster, and a diagnostic or nil. prior is the
 // resource's state, or nil. The ID is looked up if the provider omits it, because only another ID replaces a resource. Without one,
 // a new location would update the objects of one cluster with the versions of another.
 func (e *Env) DefaultID(ctx context.Context, prior *ClusterRef) (types.String, diag.Diagnostic) {
-	return e.Default.chooseID(e.defaultOccupant(ctx), prior)
-}
-
-// defaultOccupant searches the default location once for all resources.
-func (e *Env) defaultOccupant(ctx context.Context) occupant {
 	d := &e.Default
 	if d.Location.IsUnknown() {
-		return occupant{err: ErrUnknown}
+		return d.chooseID(occupant{err: ErrUnknown}, prior)
 	}
-	d.mu.Lock()
+	d.mu.Lock() // all resources share one search
 	defer d.mu.Unlock()
 	if !d.mu.searched {
 		d.mu.found.id, d.mu.found.err = e.clusterAt(ctx, d.Location)
 		d.mu.searched = true
 	}
-	return d.mu.found
+	at := d.mu.found
+	if at.id == d.mu.retired {
+		at.id = ""
+	}
+	id, notice := d.chooseID(at, prior)
+	d.mu.supplied = cmp.Or(id.ValueString(), d.mu.supplied)
+	return id, notice
 }
 
 // clusterAt returns the ID of the cluster at a location, or the empty string. It needs no running engine.
@@ -114,6 +142,11 @@ func (r ClusterRef) chooseID(at occupant, prior *ClusterRef) (types.String, diag
 		return r.ID, diags.Error(problem.Error{What: "Another cluster exists at the provider's location",
 			Why:  fmt.Sprintf("%s holds the cluster with the id %s, but the provider's cluster_id is %s", r.Location.ValueString(), at.id, stated),
 			Next: "Correct the location. If the cluster was created again, update or remove cluster_id."})
+	case stated != "" && at.replaced:
+		return r.ID, diags.Error(problem.Error{What: "The plan replaces the provider's cluster", Why: "the new cluster will not have the provider's cluster_id",
+			Next: "Remove cluster_id from the provider."})
+	case stated != "" && at.id == "" && prior != nil && !prior.ID.IsNull() && !prior.ID.Equal(r.ID):
+		return r.ID, diags.Error(r.notFound(at.err, "The plan would replace this resource, because it has another cluster_id. Correct the provider's location and cluster_id."))
 	case stated != "":
 		return r.ID, nil
 	case at.replaced, at.created && at.id == "":

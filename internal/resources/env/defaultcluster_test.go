@@ -4,11 +4,16 @@
 package env
 
 import (
+	"context"
 	"errors"
 	"strings"
 	"testing"
 
+	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/types"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 )
 
 func TestChooseID(t *testing.T) {
@@ -42,6 +47,8 @@ func TestChooseID(t *testing.T) {
 		"an unknown location, at first":    {provider: ClusterRef{unknown, null}, at: occupant{err: ErrUnknown}, want: unknown},
 		"an unknown location with an ID":   {provider: ClusterRef{unknown, text("old")}, at: occupant{err: ErrUnknown}, prior: stayed, want: text("old")},
 		"an unknown ID":                    {provider: ClusterRef{here, unknown}, at: occupant{id: "old"}, prior: stayed, want: unknown},
+		"an ID that the plan replaces":     {provider: ClusterRef{here, text("old")}, at: occupant{id: "old", created: true, replaced: true}, prior: stayed, want: text("old"), says: "Error: The plan replaces"},
+		"a new ID during an outage":        {provider: ClusterRef{here, text("odl")}, at: down, prior: stayed, want: text("odl"), says: "Error: The provider's cluster was not found"},
 		"a mistyped ID":                    {provider: ClusterRef{here, text("odl")}, at: occupant{id: "old"}, prior: stayed, want: text("odl"), says: "Error: Another cluster exists"},
 	} {
 		got, d := tc.provider.chooseID(tc.at, tc.prior)
@@ -51,6 +58,37 @@ func TestChooseID(t *testing.T) {
 		}
 		if !got.Equal(tc.want) || (said == "") != (tc.says == "") || !strings.HasPrefix(said, tc.says) {
 			t.Errorf("%s: got %v and %q, want %v and %q", name, got, said, tc.want, tc.says)
+		}
+	}
+}
+
+// occupied is a platform that has the cluster "old".
+type occupied struct{ platform.Platform }
+
+func (occupied) Adopt(context.Context) (name, id string, ok bool, err error) {
+	return "orders", "old", true, nil
+}
+
+// Terraform handles a resource without depends_on before or after its cluster. In neither order may it be lost with that cluster.
+func TestResourceThatDoesNotWait(t *testing.T) {
+	at := spec.Location{Directory: "/srv/orders"}
+	for name, destroy := range map[string]func(*DefaultCluster) diag.Diagnostic{
+		"plan":  func(d *DefaultCluster) diag.Diagnostic { return d.Expect(at, true) },
+		"apply": func(d *DefaultCluster) diag.Diagnostic { return d.Retire("old") },
+	} {
+		start := func() *Env {
+			e := &Env{Local: func(string) (platform.Platform, error) { return occupied{}, nil }}
+			e.Default.Location = types.StringValue(at.String())
+			return e
+		}
+		e := start()
+		if id, _ := e.DefaultID(t.Context(), nil); id.ValueString() != "old" || destroy(&e.Default) == nil {
+			t.Errorf("%s: a resource has got the ID %v, and the cluster must then be kept", name, id)
+		}
+		e = start()
+		refused := destroy(&e.Default)
+		if id, _ := e.DefaultID(t.Context(), nil); refused != nil || !id.IsUnknown() {
+			t.Errorf("%s: after the cluster, whose diagnostic is %v, a resource has got the ID %v", name, refused, id)
 		}
 	}
 }

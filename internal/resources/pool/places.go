@@ -100,7 +100,8 @@ func planPlaces(ctx context.Context, req resource.ModifyPlanRequest, resp *resou
 // its reserved address.
 func recordPlaces(ctx context.Context, w *run.Pool, seen plan.Observation, state *tfsdk.State, ds *diag.Diagnostics) {
 	onCloud := w.Want.Cloud != nil
-	complete := onCloud && seen.MachinesErr == nil && seen.Unanswered == nil
+	places, err := instances.WithReserved(ctx, w.Platform, w.ID, w.Want, seen.Machines)
+	complete := onCloud && cmp.Or(err, seen.MachinesErr, seen.Unanswered) == nil
 	set := func(e export, observed map[string]attr.Value) {
 		all := map[string]attr.Value{}
 		if !complete {
@@ -110,7 +111,6 @@ func recordPlaces(ctx context.Context, w *run.Pool, seen plan.Observation, state
 		ds.Append(state.SetAttribute(ctx, e.at, e.value(ctx, w.Want.Names(), all, e.null))...)
 	}
 
-	places := instances.WithReserved(ctx, w.Platform, w.ID, w.Want, seen.Machines)
 	addresses := map[string]attr.Value{}
 	for name, m := range places {
 		if m.Address != "" {

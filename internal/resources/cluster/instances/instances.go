@@ -21,19 +21,19 @@ import (
 var Type = types.ObjectType{AttrTypes: map[string]attr.Type{"name": types.StringType, "zone": types.StringType, "self_link": types.StringType}}
 
 // WithReserved returns the machines, and the places that are reserved for the missing ones. Their endpoints and instances then stay
-// known, so that Terraform does not replace what depends on them.
-func WithReserved(ctx context.Context, p platform.Platform, id string, d spec.Cluster, machines map[string]platform.Machine) map[string]platform.Machine {
+// known, so that Terraform does not replace what depends on them. After an error, it returns only the machines.
+func WithReserved(ctx context.Context, p platform.Platform, id string, d spec.Cluster, machines map[string]platform.Machine) (map[string]platform.Machine, error) {
 	missing := slices.ContainsFunc(d.Names(), func(name string) bool { return machines[name].Address == "" })
 	at, onCloud := p.(*gce.Platform)
 	if !onCloud || !missing {
-		return machines
+		return machines, nil
 	}
 	all, err := at.Reserved(ctx, id)
-	if err != nil { // the observation of the platform reports it
-		return machines
+	if err != nil {
+		return machines, err
 	}
 	maps.Copy(all, machines)
-	return all
+	return all, nil
 }
 
 // Of returns the elements of the attribute instances.
