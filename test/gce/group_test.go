@@ -62,11 +62,13 @@ module "web" {
   image         = holdfast_image.web.image
   token         = var.token
   token_version = var.token_version
-  config        = { node_meta = { note = "it's $HOME" } }
+  config        = { ports = { server = 8310 }, node_meta = { note = "it's $HOME" } }
 }
 
 output "machine" { value = { image = holdfast_image.web.image, script = module.web.script } }
 `
+
+const groupKey = "QkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkI="
 
 const groupCluster = `
 resource "holdfast_cluster" "this" {
@@ -74,6 +76,10 @@ resource "holdfast_cluster" "this" {
   auto_encrypt = { allow_tls = true }
   settings     = { "acl.enabled" = "true", "acl.default_policy" = "deny" }
   tls          = { ca_rotation = %q }
+  ports        = { server = 8310 }
+
+  gossip_key         = "` + groupKey + `"
+  gossip_key_version = "1"
 }
 `
 
@@ -109,7 +115,7 @@ func TestClientGroup(t *testing.T) {
 		}, &why)
 	}
 	succeeds("the script is refused the secret", "test -e /run/asked")
-	c.output(t, "x1y2", "echo "+enrollSecret+" | sudo tee /run/secret")
+	c.output(t, "x1y2", "echo "+enrollSecret+" "+groupKey+" | sudo tee /run/secret")
 	succeeds("the node joins", "HOLDFAST_HTTP_TOKEN="+adminSecret+" holdfast catalog nodes -detailed | grep -F 's $HOME'")
 	if got := c.output(t, "x1y2", "sudo stat -c '%U %a' /etc/holdfast-client/token"); got != "holdfast 600\n" {
 		t.Errorf("the token's file: %s", got)
@@ -117,7 +123,7 @@ func TestClientGroup(t *testing.T) {
 	c.tf.RequireEmptyPlan(t)
 
 	apply(nextSecret, 2)
-	c.output(t, "x1y2", "echo "+nextSecret+" | sudo tee /run/secret && systemctl is-active holdfast-client-token.timer && sudo systemctl start holdfast-client-token")
+	c.output(t, "x1y2", "echo "+nextSecret+" "+groupKey+" | sudo tee /run/secret && systemctl is-active holdfast-client-token.timer && sudo systemctl start holdfast-client-token")
 	if got := c.output(t, "x1y2", "sudo cat /etc/holdfast-client/token"); strings.TrimSpace(got) != nextSecret {
 		t.Errorf("the token is %s", got)
 	}

@@ -28,12 +28,26 @@ resource "google_compute_instance_template" "this" {
   name_prefix  = "${var.name}-"
   machine_type = var.machine_type
   labels       = var.labels
-  metadata     = var.metadata
+  metadata     = merge({ block-project-ssh-keys = "TRUE" }, var.metadata)
   tags         = concat(["holdfast-${var.cluster_name}"], var.tags)
 
   disk {
     source_image = var.image
     labels       = var.labels
+
+    dynamic "disk_encryption_key" {
+      for_each = var.kms_key[*]
+
+      content {
+        kms_key_self_link = disk_encryption_key.value
+      }
+    }
+  }
+
+  shielded_instance_config {
+    enable_secure_boot          = true
+    enable_vtpm                 = true
+    enable_integrity_monitoring = true
   }
 
   network_interface {

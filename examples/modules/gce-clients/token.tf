@@ -27,6 +27,14 @@ resource "google_secret_manager_secret" "token" {
     user_managed {
       replicas {
         location = local.region
+
+        dynamic "customer_managed_encryption" {
+          for_each = var.kms_key[*]
+
+          content {
+            kms_key_name = customer_managed_encryption.value
+          }
+        }
       }
     }
   }
@@ -34,7 +42,7 @@ resource "google_secret_manager_secret" "token" {
 
 resource "google_secret_manager_secret_version" "token" {
   secret                 = google_secret_manager_secret.token.id
-  secret_data_wo         = var.token
+  secret_data_wo         = trimspace("${var.token} ${var.gossip_key}")
   secret_data_wo_version = var.token_version
 
   # A token that is created again may have another secret.

@@ -54,8 +54,16 @@ variable "token" {
   ephemeral   = true
 }
 
+variable "gossip_key" {
+  description = "The cluster's gossip key, if it has one. It is stored with the token."
+  type        = string
+  default     = ""
+  nullable    = false
+  ephemeral   = true
+}
+
 variable "token_version" {
-  description = "Increase it together with a new token. Running machines fetch the token every hour."
+  description = "Increase it together with a new token, also to store a new gossip_key. Running machines fetch the token every hour."
   type        = number
   default     = 1
 }
@@ -64,6 +72,12 @@ variable "machine_type" {
   description = "Machine type."
   type        = string
   default     = "e2-small"
+}
+
+variable "kms_key" {
+  description = "Cloud KMS key in the group's region for the disks and the secret. The service agents of Compute Engine and Secret Manager must be allowed to use it."
+  type        = string
+  default     = null
 }
 
 variable "min_size" {
@@ -107,7 +121,7 @@ variable "tags" {
 }
 
 variable "metadata" {
-  description = "Further metadata of the machines."
+  description = "Further metadata of the machines. By default, they refuse the project's SSH keys."
   type        = map(string)
   default     = {}
   nullable    = false

@@ -15,6 +15,7 @@ variables {
   subnetwork   = "holdfast"
   image        = "projects/acme-prod/global/images/family/web"
   token        = "42424242-4242-4242-4242-424242424242"
+  gossip_key   = "QkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkJCQkI="
   cluster_name = "orders"
   cluster = {
     location       = "gce:acme-prod/orders"
@@ -48,6 +49,25 @@ run "defaults" {
   assert {
     condition     = google_compute_region_autoscaler.this.autoscaling_policy[0].max_replicas == 2
     error_message = "The group must not grow unless max_size is set."
+  }
+}
+
+run "strict_project" {
+  variables {
+    kms_key = "projects/acme-prod/locations/us-east4/keyRings/ring/cryptoKeys/key"
+  }
+
+  assert {
+    condition     = google_compute_instance_template.this.shielded_instance_config[0].enable_secure_boot && google_compute_instance_template.this.metadata["block-project-ssh-keys"] == "TRUE"
+    error_message = "The machines must be Shielded VMs that refuse the project's keys."
+  }
+  assert {
+    condition     = google_compute_instance_template.this.disk[0].disk_encryption_key[0].kms_key_self_link == var.kms_key
+    error_message = "The key must encrypt the disks."
+  }
+  assert {
+    condition     = google_secret_manager_secret.token.replication[0].user_managed[0].replicas[0].customer_managed_encryption[0].kms_key_name == var.kms_key
+    error_message = "The key must encrypt the secret."
   }
 }
 
