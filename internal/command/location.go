@@ -135,12 +135,14 @@ func (t *Target) Observer(ctx context.Context) bool {
 
 // locatedConfig is Config for a target with a location. The addresses select nodes of it.
 func (t *Target) locatedConfig(ctx context.Context) (api.Config, error) {
-	given := t.AddrFlags
-	if len(given) == 0 && t.location.flag == "" { // of two variables, neither overrides the other
-		given = Strings{t.Env.Getenv("HOLDFAST_HTTP_ADDR")}
-	}
-	nodes := strings.FieldsFunc(given.String(), func(r rune) bool { return r == ',' || r == ' ' })
-	if t.oneNode && len(nodes) != 1 {
+	nodes := strings.FieldsFunc(t.AddrFlags.String(), func(r rune) bool { return r == ',' || r == ' ' })
+	// An address or a certificate may be meant for another cluster, whose nodes can have the same internal addresses.
+	switch getenv := t.Env.Getenv; {
+	case t.location.flag == "" && len(nodes) == 0 && getenv("HOLDFAST_HTTP_ADDR") != "":
+		return api.Config{}, Usage("both %s and HOLDFAST_HTTP_ADDR are set: unset one of them", locationVariable)
+	case t.certs.ca != getenv("HOLDFAST_CACERT"), t.certs.cert != getenv("HOLDFAST_CLIENT_CERT"):
+		return api.Config{}, Usage("a location needs no certificate: omit -ca-file and -client-cert, or use no location (-location, %s)", locationVariable)
+	case t.oneNode && len(nodes) != 1:
 		return api.Config{}, Usage("this command acts on one node: name it with -http-addr NODE")
 	}
 	header, err := t.consul.header(t.Env)

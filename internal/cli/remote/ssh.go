@@ -29,7 +29,7 @@ var sshCommand = command.Command{
 	Verbatim: 2,
 	Help: `Logs in with the user, key, route and host keys that Terraform uses for the location. It needs
 neither the node's agent nor its engine. As with ssh, the machine's shell runs the words of COMMAND,
-and its exit code is returned.
+and its exit code is returned. COMMAND has a terminal unless its input or output is redirected.
 
   $ holdfast ssh -location gce:acme-prod/orders a
   $ holdfast ssh -location gce:acme-prod/orders a sudo journalctl -u holdfast-engine`,
@@ -48,7 +48,8 @@ and its exit code is returned.
 				return err
 			}
 			shell := sshhost.Shell{Line: strings.Join(args[1:], " "), Stdin: env.Stdin, Stdout: env.Stdout, Stderr: env.Stderr}
-			if keyboard, ok := env.Stdin.(*os.File); ok && shell.Line == "" && env.Interactive() {
+			watched := shell.Line == "" || command.TerminalWidth(env.Stdout) > 0 // a terminal would change the bytes of redirected output
+			if keyboard, ok := env.Stdin.(*os.File); ok && watched && env.Interactive() {
 				err = onTerminal(ctx, keyboard, cmp.Or(env.Getenv("TERM"), "xterm"), shell, open)
 			} else {
 				err = open(ctx, shell)

@@ -22,6 +22,7 @@ func Reserve(ctx context.Context, node Communicator) (release func()) {
 
 // ConnectionLimiter is a Platform that keeps only some of its machines connected.
 type ConnectionLimiter interface {
-	// KeepConnections raises the limit to the given number of machines, if it is lower.
-	KeepConnections(machines int)
+	// KeepConnections raises the limit to the given number of machines, if it is lower. It reports whether the limit has
+	// ever closed a connection, so that a machine which was observed may need a new login.
+	KeepConnections(machines int) (closedSome bool)
 }

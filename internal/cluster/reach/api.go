@@ -23,8 +23,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
 
-// grace is how long the other nodes may take once one engine has been reached.
-const grace = 2 * time.Second
+// These limit how long the other nodes may take once the leader has been reached, and once any server has.
+const (
+	afterLeader = 2 * time.Second
+	afterServer = 8 * time.Second
+)
 
 // API returns how to reach the API of the given nodes, in their order, or else of the servers, with the leader first. It omits
 // the nodes that do not respond. If owner is set, requests have the permissions of the machines' owner, or of an observer.
@@ -48,6 +51,12 @@ func (c *Cluster) API(ctx context.Context, nodes []string, owner bool) (api.Conf
 	if len(names) == 0 {
 		return api.Config{}, noEngine(seen)
 	}
+	for _, name := range names {
+		if first := names[0]; clusterOf(seen[name]) != clusterOf(seen[first]) {
+			return api.Config{}, &problem.Cause{What: "the machines do not form one cluster", Why: "nodes " + first + " and " + name + " belong to different ones",
+				Next: "Use the current location of the holdfast_cluster."}
+		}
+	}
 	// A client keeps idle connections, and each of them a tunnel.
 	cfg := seen.ClientConfig(c.platform, names[:min(len(names), model.MaxTunnels)])
 	cfg.AlwaysAuthorize = true
@@ -62,6 +71,13 @@ func (c *Cluster) API(ctx context.Context, nodes []string, owner bool) (api.Conf
 		}
 	}
 	return cfg, nil
+}
+
+func clusterOf(n observe.Node) (id string) {
+	if n.Status.Spec == nil {
+		return ""
+	}
+	return n.Status.Spec.Cluster.ID
 }
 
 // servers returns the nodes that may be servers, or all nodes if none is.
@@ -85,12 +101,12 @@ func preferred(seen observe.Nodes) []string {
 }
 
 // contact queries the agents of nodes concurrently, and fetches their owner tokens if those are wanted. Unless all is set,
-// it returns soon after it has reached the engine of a server.
+// it stops waiting some time after it has reached the engine of a server.
 func (c *Cluster) contact(ctx context.Context, names []string, withTokens, all bool) (observe.Nodes, map[string]string) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	var timer *time.Timer
-	var mu sync.Mutex // guards timer, seen and tokens
+	var timers []*time.Timer
+	var mu sync.Mutex // guards timers, seen and tokens
 	seen, tokens := observe.Nodes{}, map[string]string{}
 	var wg sync.WaitGroup
 	for _, name := range names {
@@ -99,13 +115,17 @@ func (c *Cluster) contact(ctx context.Context, names []string, withTokens, all b
 			mu.Lock()
 			defer mu.Unlock()
 			seen[name], tokens[name] = n, token
-			if n.EngineRunning() && !n.Client() && !all && timer == nil {
-				timer = time.AfterFunc(grace, cancel)
+			switch {
+			case all:
+			case seen.Leader() == name:
+				timers = append(timers, time.AfterFunc(afterLeader, cancel))
+			case n.EngineRunning() && !n.Client():
+				timers = append(timers, time.AfterFunc(afterServer, cancel))
 			}
 		})
 	}
 	wg.Wait()
-	if timer != nil {
+	for _, timer := range timers {
 		timer.Stop()
 	}
 	return seen, tokens

@@ -18,6 +18,7 @@ import (
 	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/observe"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -54,8 +55,9 @@ type lease struct {
 // machine. Unreachable agents are skipped, as are those that lack the route, which the apply is about to upgrade.
 func (w *Apply) acquireLease(ctx context.Context) (_ context.Context, done func(), err error) {
 	l := &lease{apply: w, me: self(), names: w.withLeaving().Names(), held: map[string]bool{}}
-	if limited, ok := w.Platform.(platform.ConnectionLimiter); ok { // each renewal goes to all nodes, and cannot wait for logins
-		limited.KeepConnections(len(l.names))
+	// Each renewal goes to all nodes, and a node whose login outlasts the request's timeout would be skipped.
+	if keepConnections(w.Platform, len(l.names)) {
+		observe.Agents(ctx, w.cluster(), l.names)
 	}
 	for _, name := range l.names {
 		if err := l.await(ctx, name); err != nil {
@@ -78,6 +80,12 @@ func (w *Apply) acquireLease(ctx context.Context) (_ context.Context, done func(
 		renewing.Wait()
 		l.release(ctx)
 	}, nil
+}
+
+// keepConnections is platform.ConnectionLimiter.KeepConnections for any platform.
+func keepConnections(p platform.Platform, machines int) (closedSome bool) {
+	limited, ok := p.(platform.ConnectionLimiter)
+	return ok && limited.KeepConnections(machines)
 }
 
 // release releases the lease on all agents.

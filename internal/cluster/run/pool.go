@@ -150,6 +150,7 @@ func (p *Pool) Converge(ctx context.Context) (err error) {
 		return err
 	}
 	binary := sync.OnceValues(func() (string, error) { return p.Servers.binary(ctx, p.Binary) })
+	keepConnections(p.Platform, p.Want.Pool.BatchSize+len(p.Servers.Nodes)) // the nodes of a batch are polled, and renew their leases
 	p.reconnect(ctx)
 	failed, untouched := p.schedule().run(ctx, func(ctx context.Context, name string) error {
 		p.Step("node %s: started", name)

@@ -36,7 +36,7 @@ func (p *Platform) verifiedNode(i model.Instance, keys []string) ssh.Node {
 }
 
 // KeepConnections implements platform.ConnectionLimiter.
-func (p *Platform) KeepConnections(n int) { p.tunnels.Raise(n) }
+func (p *Platform) KeepConnections(n int) (closedSome bool) { return p.tunnels.Raise(n) }
 
 // ViaNotice is model.Place.ViaNotice for this location.
 func (p *Platform) ViaNotice(via machines.Via, public bool, attribute string) *problem.Error {

@@ -23,11 +23,12 @@ import (
 type Tunnels struct {
 	mu struct {
 		sync.Mutex
-		limit    int
-		slots    map[*Host]*slot
-		waiting  []*waiter     // by due time, and then by arrival
-		releases uint64        // orders the idle slots
-		changed  chan struct{} // closed and replaced when a waiter may be able to proceed; nothing is sent
+		limit      int
+		closedSome bool
+		slots      map[*Host]*slot
+		waiting    []*waiter     // by due time, and then by arrival
+		releases   uint64        // orders the idle slots
+		changed    chan struct{} // closed and replaced when a waiter may be able to proceed; nothing is sent
 	}
 }
 
@@ -48,12 +49,13 @@ func NewTunnels(limit int) *Tunnels {
 	return t
 }
 
-// Raise raises the limit, if it is lower.
-func (t *Tunnels) Raise(limit int) {
+// Raise raises the limit, if it is lower. It reports whether the limit has ever closed a connection.
+func (t *Tunnels) Raise(limit int) (closedSome bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	t.mu.limit = max(t.mu.limit, limit)
 	t.wakeLocked()
+	return t.mu.closedSome
 }
 
 // acquire waits until h has a slot. Of the hosts without one, that with the earliest due time is next.
@@ -104,6 +106,7 @@ func (t *Tunnels) grantLocked(h *Host) {
 	}
 	if oldest != nil {
 		delete(t.mu.slots, oldest)
+		t.mu.closedSome = true
 		t.mu.slots[h] = &slot{former: oldest.detach()}
 	}
 }

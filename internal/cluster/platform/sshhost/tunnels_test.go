@@ -68,7 +68,13 @@ func TestTunnelsCloseOnlyTheLongestIdle(t *testing.T) {
 	if started := pids(); len(started) != 3 {
 		t.Fatalf("three hosts have started the processes %v", started)
 	}
+	if hosts[0].cfg.Tunnels.Raise(0) {
+		t.Error("a connection was closed within the limit")
+	}
 	output(t, hosts[3], "true")
+	if !hosts[0].cfg.Tunnels.Raise(0) {
+		t.Error("the closed connection is not reported")
+	}
 	if all := pids(); !slices.Equal(alive(pids()), []int{all[0], all[1], all[3]}) {
 		t.Errorf("of %v, the processes %v exist", all, alive(pids()))
 	}
