@@ -81,13 +81,15 @@ type Facts struct {
 	Drift map[string]string
 	// UsedUntil names, for a file step, the last step after it that has moved, changed or deleted its files.
 	UsedUntil map[string]string
+	// Expired marks the uploads that have vanished from a temporary directory. Only the steps after them need them.
+	Expired map[string]bool
 }
 
 // MakePlan decides what to do with each step. The steps must be valid.
 //
-// A step runs for its own reasons, or with another: after one that has then = "all", or as part of a span. A span reaches from
-// a file step to the last step that has changed its files, as when a file is uploaded to /tmp and then moved. No part of it can
-// run alone: the later steps would not find the file, or a new file would stay in /tmp.
+// A step runs for its own reasons, or with another: after one that has a source or then = "all", or as part of a span. A
+// span reaches from a file step to the last step that has changed its files, as when a file is written to /tmp and then moved.
+// No part of it can run alone: the later steps would not find the file, or a new file would stay in /tmp.
 func MakePlan(steps []Step, f Facts) Plan {
 	plan := Plan{}
 	wanted := map[string]bool{}
@@ -137,11 +139,17 @@ func (p Plan) force(steps []Step, first, last int, node, why string) (added bool
 	return added
 }
 
-// forceFollowers makes all steps run that follow a running one with then = "all".
+// forceFollowers makes all steps run that follow a running one with then = "all", or with a source: they may unpack or
+// install its files, which leaves no trace.
 func (p Plan) forceFollowers(steps []Step, node string) {
 	for i, s := range steps {
-		if s.Then == ThenAll && p[i].Runs() {
+		switch {
+		case !p[i].Runs():
+		case s.Then == ThenAll:
 			p.force(steps, i+1, len(steps)-1, node, "step "+s.Name+" runs, and has then = all")
+			return
+		case s.File != nil && s.uploads():
+			p.force(steps, i+1, len(steps)-1, node, "step "+s.Name+" uploads files that it may use")
 			return
 		}
 	}
@@ -150,6 +158,9 @@ func (p Plan) forceFollowers(steps []Step, node string) {
 // forceSpans makes each span run whole if a part of it runs. It reports whether that adds a step.
 func (p Plan) forceSpans(steps []Step, f Facts) (added bool) {
 	for first, s := range steps {
+		if f.Expired[s.Name] && slices.ContainsFunc(p[first+1:], Decision.Runs) {
+			added = p.force(steps, first, first, f.Node, "a later step runs, and may need its temporary files") || added
+		}
 		until := f.UsedUntil[s.Name]
 		if until == "" || !s.appliesTo(f.Node) {
 			continue

@@ -11,6 +11,8 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision/upload"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
@@ -82,7 +84,7 @@ func (h *Host) inspect(ctx context.Context, s *Step, e Entry, t trace, key Key) 
 
 // facts returns the inputs of a plan. It inspects the files of completed steps only if look is true.
 func (h *Host) facts(ctx context.Context, steps []Step, record Record, key Key, look bool) (Facts, error) {
-	f := Facts{Node: h.node, Record: record, Key: key, Drift: map[string]string{}, UsedUntil: map[string]string{}}
+	f := Facts{Node: h.node, Record: record, Key: key, Drift: map[string]string{}, UsedUntil: map[string]string{}, Expired: map[string]bool{}}
 	for i := range steps {
 		s := &steps[i]
 		e, recorded := record.Steps[s.Name]
@@ -101,9 +103,22 @@ func (h *Host) facts(ctx context.Context, steps []Step, record Record, key Key, 
 		if err != nil {
 			return f, err
 		}
+		if now.expired() && slices.ContainsFunc(steps[i+1:], func(later Step) bool { return later.Shell != nil }) {
+			f.Expired[s.Name] = true
+			continue
+		}
 		f.Drift[s.Name] = now.drift
 	}
 	return f, nil
+}
+
+// expired reports whether all files of an upload have vanished from a directory that the system empties, as it may at a boot.
+func (s sighting) expired() bool {
+	left := s.trace.Placed
+	if s.drift == "" || left == nil || slices.ContainsFunc(left.Entries, func(e upload.State) bool { return e.Kind == upload.File }) {
+		return false
+	}
+	return strings.HasPrefix(left.Directory+"/", "/tmp/") || strings.HasPrefix(left.Directory+"/", "/var/tmp/")
 }
 
 func (r *run) inspect(ctx context.Context, s *Step) (sighting, error) {

@@ -62,11 +62,9 @@ func (h *Host) place(ctx context.Context, s *Step) error {
 	if err != nil {
 		return err
 	}
-	placed, err := h.inbox(s.Name).Place(ctx, s.SHA256, to, upload.Owner{UID: uid, GID: gid})
-	if err != nil {
-		return err
-	}
-	return h.saveTrace(s.Name, trace{Placed: &placed})
+	return h.inbox(s.Name).Place(ctx, s.SHA256, to, upload.Owner{UID: uid, GID: gid}, func(placed upload.Placement) error {
+		return h.saveTrace(s.Name, trace{Placed: &placed})
+	})
 }
 
 // completeInboxes protects the uploads of a plan from the steps that run before them. Such a step may delete a file that

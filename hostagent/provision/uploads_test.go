@@ -99,14 +99,33 @@ func TestUploadStep(t *testing.T) {
 	s.applies("", "", step, later)
 
 	s.write("opt/a", "edited")
-	s.applies("up", "up", step, later)
+	s.applies("up", "up later", step, later)
 	s.expect("opt/a", "1")
 
 	s.write("elsewhere/a", "1")
 	s.applies("", "", s.file("up", "elsewhere/", "/opt"), later)
 
 	s.write("record/files/up.json", "damaged")
-	s.applies("", "up", step, later)
+	s.applies("", "up later", step, later)
+}
+
+// A step that only reads an upload gets each new version. It also gets the file again after a boot has emptied /tmp.
+func TestUploadThatIsOnlyRead(t *testing.T) {
+	t.Setenv("TMPDIR", "/tmp")
+	t.Setenv("GOTMPDIR", "/tmp")
+	s := newSite(t)
+	step, install := s.file("up", "local", "/f"), s.shell("install", "cp f installed")
+	for _, version := range []string{"1", "2"} {
+		s.write("local", version)
+		s.applies("up", "up install", step, install)
+		s.expect("installed", version)
+	}
+	s.must(os.Remove(s.dir + "/f"))
+	s.applies("", "", step, install)
+	s.applies("up", "up install", step, s.shell("install", "cp f other"))
+
+	s.must(os.Remove(s.dir + "/f"))
+	s.applies("up", "up", step) // no step uses it, so it is wanted for itself
 }
 
 // Packer's users upload a file to /tmp, and install it in a later step. Without run.adopt, the plan is never empty. Without
@@ -124,11 +143,12 @@ func TestMovedFile(t *testing.T) {
 		use, clean, last := s.shell("use", "cp tmp/f installed"), s.shell("clean", "rm tmp/f"), s.shell("last", "true")
 		s.applies(uploads, "up use clean last", file("1"), use, clean, last)
 		s.applies("", "", file("1"), use, clean, last)
-		s.applies(uploads, "up use clean", file("2"), use, clean, last)
+		span := map[string]string{"": "up use clean", "up": "up use clean last"}[uploads]
+		s.applies(uploads, span, file("2"), use, clean, last)
 		s.expect("installed", "2")
 
 		use = s.shell("use", "cp tmp/f other")
-		s.applies(uploads, "up use clean", file("2"), use, clean, last)
+		s.applies(uploads, span, file("2"), use, clean, last)
 		s.expect("other", "2")
 		s.applies("", "last", file("2"), use, clean, s.shell("last", ": edited"))
 

@@ -174,7 +174,8 @@ func (in Inbox) lacking(ctx context.Context, m Manifest, to Destination) (missin
 }
 
 // Complete copies the files into the inbox that were not sent because the destination has them. An earlier step may then
-// delete or change the destination. It does nothing if the inbox is not for the manifest with the given sum.
+// delete or change the destination. It does nothing if the inbox is not for the manifest with the given sum, or if the disk
+// lacks the space. If a file is then lost, Place reports it, and the next transfer sends it.
 func (in Inbox) Complete(ctx context.Context, sum string, to Destination) error {
 	m, err := in.manifest(sum)
 	if errors.Is(err, ErrNotUploaded) { // Place reports it
@@ -187,14 +188,23 @@ func (in Inbox) Complete(ctx context.Context, sum string, to Destination) error 
 	if err != nil {
 		return err
 	}
+	var absent []int
+	for i, e := range m {
+		if e.Kind == File && stored[e.Content] == "" {
+			absent = append(absent, i)
+		}
+	}
+	if _, free, err := capacity.Disk(string(in)); err != nil || m.bytesOf(absent)+reserve > free {
+		return err
+	}
 	t := to.tree(m)
 	defer t.close()
 	return in.store(func(b *batch) error {
-		for _, e := range m {
-			if e.Kind != File || stored[e.Content] != "" || b.has[e.Content] {
+		for _, i := range absent {
+			if b.has[m[i].Content] {
 				continue
 			}
-			if err := b.addFrom(ctx, t, e); err != nil {
+			if err := b.addFrom(ctx, t, m[i]); err != nil {
 				return err
 			}
 		}

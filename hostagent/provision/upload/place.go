@@ -11,8 +11,10 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 
 	"golang.org/x/sys/unix"
 
@@ -26,37 +28,38 @@ type Owner struct{ UID, GID int }
 const temporaryName = ".holdfast-new"
 
 // Place makes the destination match the manifest with the given sum, durably. It moves the files out of the inbox, and leaves
-// those alone that are right already. After a failure or a crash, calling it again completes the work.
-func (in Inbox) Place(ctx context.Context, sum string, to Destination, owner Owner) (Placement, error) {
+// those alone that are right already. After a failure or a crash, calling it again completes the work. record must
+// durably store the Last of the next call.
+func (in Inbox) Place(ctx context.Context, sum string, to Destination, owner Owner, record func(Placement) error) error {
 	m, err := in.manifest(sum)
 	if err != nil {
-		return Placement{}, err
+		return err
 	}
 	p := &placer{tree: to.tree(m), owner: owner, uses: map[string]int{}, disks: map[uint64]*disk{}}
 	defer p.close()
 	if p.stored, err = in.stored(); err != nil {
-		return Placement{}, err
+		return err
 	}
 	for _, e := range m {
 		p.uses[e.Content]++
 	}
-	if err := p.makeTop(m); err != nil {
-		return Placement{}, err
+	if err := p.prepare(m, record); err != nil {
+		return err
 	}
 	placed := Placement{Directory: p.top}
 	for _, e := range m {
 		s, err := p.place(ctx, e)
 		if err != nil {
-			return Placement{}, fmt.Errorf("%s: %w", p.path(e.Name), err)
+			return fmt.Errorf("%s: %w", p.path(e.Name), err)
 		}
 		placed.Entries = append(placed.Entries, s)
 	}
 	for _, d := range p.disks {
 		if err := syncFileSystem(d.file); err != nil {
-			return Placement{}, err
+			return err
 		}
 	}
-	return placed, nil
+	return record(placed)
 }
 
 // A placer is one call of Place.
@@ -66,8 +69,7 @@ type placer struct {
 	owner  Owner
 	stored map[string]string
 	// uses counts the remaining entries with each content. The last one takes the file in the inbox, and the others copy it.
-	uses    map[string]int
-	madeTop bool
+	uses map[string]int
 	// disks are the file systems of the entries, by device. current is that of the directory with the name inside.
 	disks   map[uint64]*disk
 	current *disk
@@ -88,9 +90,39 @@ func (p *placer) close() {
 	}
 }
 
-// makeTop creates the destination's directory. If the manifest has an entry for it, it is private until that is applied.
-func (p *placer) makeTop(m Manifest) error {
-	if _, err := os.Stat(p.top); !errors.Is(err, fs.ErrNotExist) {
+// claim records the directories that are about to be created as the step's own. Otherwise, the attempt after a failure would
+// take them for those of someone else.
+func (p *placer) claim(m Manifest, record func(Placement) error) error {
+	claimed := false
+	for _, e := range m {
+		if e.Kind != Directory {
+			continue
+		}
+		is, err := p.stat(e.Name)
+		if err != nil {
+			return err
+		}
+		if is.Kind == "" {
+			p.last[e.Name], claimed = State{Entry: e}, true
+		}
+	}
+	if !claimed {
+		return nil
+	}
+	return record(Placement{Directory: p.top, Entries: slices.Collect(maps.Values(p.last))})
+}
+
+// prepare claims the missing directories, and creates top. If the manifest has an entry for that, it is private until the
+// entry is applied.
+func (p *placer) prepare(m Manifest, record func(Placement) error) error {
+	top, err := openTop(p.top)
+	if err == nil {
+		return errors.Join(top.Close(), p.claim(m, record))
+	}
+	if !errors.Is(err, fs.ErrNotExist) {
+		return err
+	}
+	if err := p.claim(m, record); err != nil {
 		return err
 	}
 	if len(m) == 0 || m[0].Name != "." || m[0].Kind != Directory {
@@ -99,7 +131,6 @@ func (p *placer) makeTop(m Manifest) error {
 	if err := MakeDirs(filepath.Dir(p.top)); err != nil {
 		return err
 	}
-	p.madeTop = true
 	return os.Mkdir(p.top, 0o700)
 }
 
@@ -139,8 +170,10 @@ func (p *placer) place(ctx context.Context, e Entry) (State, error) {
 	switch {
 	case e.Kind == Directory:
 		return p.placeDirectory(d, base, e, is)
-	case is.Kind == Directory:
+	case is.Kind == Directory && e.Name == ".":
 		return State{}, errors.New("it is a directory. To upload a file into it, end the path with a slash")
+	case is.Kind == Directory:
+		return State{}, errors.New("it is a directory only on the machine. Delete it there, as in an earlier step")
 	case e.Kind == Link:
 		err = p.placeLink(d, base, e, is)
 	case has:
@@ -179,7 +212,7 @@ func (p *placer) noteDisk(d directory) error {
 
 func (p *placer) placeDirectory(d directory, base string, e Entry, is State) (State, error) {
 	last, placedBefore := p.last[e.Name]
-	ours := (placedBefore && !last.Shared) || (e.Name == "." && p.madeTop)
+	ours := placedBefore && !last.Shared
 	if is.Kind != "" && !ours {
 		is.Shared = true
 		_, err := p.enter(e.Name)

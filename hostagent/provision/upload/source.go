@@ -88,6 +88,9 @@ func Read(ctx context.Context, s agentapi.Step) (*Source, error) {
 	return source, nil
 }
 
+// terraformFiles mark a working directory of Terraform. It has secrets, and changes between every plan and its apply.
+var terraformFiles = []string{".terraform", "terraform.tfstate", "terraform.tfstate.d", ".terraform.tfstate.lock.info"}
+
 // A reader builds the manifest of local files.
 type reader struct {
 	copier copier
@@ -168,6 +171,8 @@ func (r *reader) addEntry(ctx context.Context, name, inSource, local string, e f
 	switch {
 	case !utf8.ValidString(name):
 		return fmt.Errorf("the name of %q is not UTF-8", local)
+	case slices.Contains(terraformFiles, e.Name()):
+		return fmt.Errorf("the source contains %s, which may hold Terraform's state, so move the files to upload into a directory of their own", local)
 	case e.IsDir():
 		info, err := e.Info()
 		if err != nil {

@@ -30,8 +30,8 @@ type Destination struct {
 // A tree reaches the entries of a manifest at their destination. It is not safe for concurrent use.
 //
 // The agent is root, and the directories may belong to a user who can replace them with symbolic links at any time. Each
-// directory is therefore opened as an os.Root within its parent, so that a link can only lead further down, as /lib does to
-// usr/lib. The last element of a name is never followed.
+// directory below top is therefore opened as an os.Root within its parent, so that a link can only lead further down, as /lib
+// does to usr/lib. The last element of a name is never followed.
 type tree struct {
 	// top is the directory that the names are relative to, or empty if there is no destination.
 	top string
@@ -108,26 +108,24 @@ func (t *tree) enter(name string) (directory, error) {
 	if depth < len(t.opened) && t.opened[depth].name == name {
 		return t.opened[depth], nil
 	}
-	stat, openRoot, next := os.Stat, os.OpenRoot, t.top
+	open := func() (*os.Root, error) { return openTop(t.top) }
 	if depth > 0 {
 		above, err := t.enter(path.Dir(name))
 		if err != nil {
 			return directory{}, err
 		}
-		stat, openRoot, next = above.root.Stat, above.root.OpenRoot, path.Base(name)
+		// Without the dot, opening a named pipe would block.
+		open = func() (*os.Root, error) { return above.root.OpenRoot(path.Base(name) + "/.") }
 	}
 	t.closeBelow(depth)
-	info, err := stat(next) // opening a named pipe would block
-	if (err == nil && !info.IsDir()) || leadsNowhere(err) {
+	root, err := open()
+	if leadsNowhere(err) {
 		return directory{}, fmt.Errorf("%s %w", path.Join(t.top, name), errNoDirectory)
 	}
 	if err != nil {
 		return directory{}, err
 	}
-	d := directory{name: name}
-	if d.root, err = openRoot(next); err != nil {
-		return directory{}, err
-	}
+	d := directory{name: name, root: root}
 	if d.file, err = d.root.Open("."); err != nil {
 		return directory{}, errors.Join(err, d.root.Close())
 	}

@@ -120,11 +120,13 @@ func (r *rig) send(s agentapi.Step, source *Source) (sent string) {
 }
 
 func (r *rig) place(s agentapi.Step, source *Source) error {
-	placed, err := r.inbox.Place(r.t.Context(), source.Sum, Destination{Path: s.File.Path, Last: r.last}, r.owner)
+	err := r.inbox.Place(r.t.Context(), source.Sum, Destination{Path: s.File.Path, Last: r.last}, r.owner, func(p Placement) error {
+		r.last = p
+		return nil
+	})
 	if err != nil {
 		return err
 	}
-	r.last = placed
 	return os.RemoveAll(string(r.inbox))
 }
 
@@ -214,10 +216,57 @@ func TestRefusedDestinations(t *testing.T) {
 	}
 }
 
+func TestPipeInPlaceOfDirectory(t *testing.T) {
+	r := newRig(t, files{"d/f": "644 f"}, nil)
+	r.upload(r.step("d", "/", ""))
+	must(t, errors.Join(os.RemoveAll(r.remote+"/d"), syscall.Mkfifo(r.remote+"/d", 0o600)))
+	r.upload(r.step("d", "/", ""))
+	r.expect(files{"d": "755/", "d/f": "644 f"})
+}
+
+func TestLinksInThePath(t *testing.T) {
+	if os.Geteuid() != 0 {
+		t.Skip("requires root to change owners")
+	}
+	for _, path := range []string{"/conf", "/conf/below"} {
+		for _, tc := range []struct {
+			link, target int
+			followed     bool
+		}{{0, 0, true}, {0, 1, true}, {1, 1, true}, {1, 0, false}, {1, 2, false}} {
+			r := newRig(t, files{"f": "644 f"}, files{"other/below": "755/"})
+			s := r.step("", path, "")
+			r.upload(s)
+			conf, other := r.remote+"/conf", r.remote+"/other"
+			must(t, errors.Join(os.RemoveAll(conf), os.Symlink(other, conf), os.Lchown(conf, tc.link, 0), os.Chown(other, tc.target, 0)))
+			before, source := filesIn(t, r.remote), r.read(s)
+			r.send(s, source)
+			if err := r.place(s, source); (err == nil) != tc.followed {
+				t.Errorf("%s, %+v: %v", path, tc, err)
+			}
+			if !tc.followed {
+				r.expect(before)
+			}
+		}
+	}
+}
+
+func TestDirectoriesOfAFailedAttempt(t *testing.T) {
+	r := newRig(t, files{"a/f": "644 f", "z": "644 z"}, files{"z": "755/"})
+	s := r.step("", "/", "")
+	source := r.read(s)
+	r.send(s, source)
+	if err := r.place(s, source); err == nil || !strings.Contains(err.Error(), "Delete it there") {
+		t.Fatal(err)
+	}
+	must(t, os.Remove(r.remote+"/z"))
+	r.upload(r.step("", "/", "0640"))
+	r.expect(files{"a": "750/", "a/f": "640 f", "z": "640 z"})
+}
+
 func TestRefusedSources(t *testing.T) {
-	r := newRig(t, files{"up/out": "-> ..", "name/\xff": "644 x", "dangling/out": "-> ../none", "pipe": "755/"}, nil)
+	r := newRig(t, files{"up/out": "-> ..", "name/\xff": "644 x", "dangling/out": "-> ../none", "pipe": "755/", "root/terraform.tfstate": "644 {}"}, nil)
 	must(t, syscall.Mkfifo(r.local+"/pipe/p", 0o600))
-	for source, says := range map[string]string{"none": "no such file", "up": "leaves the source", "dangling": "leaves the source", "name": "not UTF-8", "pipe": "not a regular file"} {
+	for source, says := range map[string]string{"none": "no such file", "up": "leaves the source", "dangling": "leaves the source", "name": "not UTF-8", "pipe": "not a regular file", "root": "Terraform's state"} {
 		if _, err := Read(t.Context(), r.step(source, "/", "")); err == nil || !strings.Contains(err.Error(), says) {
 			t.Errorf("%s: got %v, want %q", source, err, says)
 		}

@@ -79,21 +79,29 @@ func changesSteps(from, to *agentapi.Spec) bool {
 }
 
 // dueSteps returns the names of the steps that a node would run if it received s.
-func (w *Apply) dueSteps(ctx context.Context, s *agentapi.Spec, secrets agentapi.Secrets) (names []string, err error) {
-	var would agentapi.SpecResult
+func (w *Apply) dueSteps(ctx context.Context, s *agentapi.Spec, secrets agentapi.Secrets) ([]string, error) {
+	would, err := w.dryRun(ctx, s, secrets)
+	return stepsOf(would), err
+}
+
+func (w *Apply) dryRun(ctx context.Context, s *agentapi.Spec, secrets agentapi.Secrets) (would agentapi.SpecResult, err error) {
 	err = w.retryUnreachable(ctx, func() (err error) {
 		would, err = w.cluster().Node(s.Node).Agent().DryRun(ctx, s, secrets)
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("node %s: %w", s.Node, err)
+		return would, fmt.Errorf("node %s: %w", s.Node, err)
 	}
+	return would, nil
+}
+
+func stepsOf(would agentapi.SpecResult) (names []string) {
 	for _, o := range would.Operations {
 		if plan.RunsStep(o.String()) {
 			names = append(names, strings.TrimPrefix(o.Field, agentapi.PartProvision+"."))
 		}
 	}
-	return names, nil
+	return names
 }
 
 // start sends the harmless specs concurrently, and the local files of all other nodes, so that no transfer separates a health

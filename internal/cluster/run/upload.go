@@ -39,16 +39,18 @@ func (w *Apply) openSources(ctx context.Context) (err error) {
 
 // upload sends a node the local files that it lacks for the steps that s would run. That changes nothing until it gets s.
 func (w *Apply) upload(ctx context.Context, s *agentapi.Spec) error {
-	if !slices.ContainsFunc(s.Provision, agentapi.Step.Uploads) {
+	if s == nil || !slices.ContainsFunc(s.Provision, agentapi.Step.Uploads) {
 		return nil
 	}
-	due, err := w.dueSteps(ctx, s, w.Secrets)
+	would, err := w.dryRun(ctx, s, w.Secrets)
 	if err != nil {
 		return err
 	}
+	due := stepsOf(would)
+	undecided := len(due) == 0 && len(would.Problems) > 0 // as when the agent cannot inspect the files in time
 	agent := w.cluster().Node(s.Node).Agent()
 	for _, step := range s.Provision {
-		if !step.Uploads() || !slices.Contains(due, step.Name) {
+		if !step.Uploads() || (!undecided && !slices.Contains(due, step.Name)) {
 			continue
 		}
 		all, err := w.sources()

@@ -39,7 +39,7 @@ func attribute(of string, more map[string]schema.Attribute) schema.Attribute {
 		"timeout":      text("Timeout of each attempt. Default `5m`."),
 		"retries":      schema.Int64Attribute{Optional: true, MarkdownDescription: "Number of retries after a failure. Default `0`."},
 		"backoff":      text("Delay before the first retry. It doubles with each retry, up to a minute. Default `1s`."),
-		"then":         text("`all`: whenever this step runs, all later steps also run."),
+		"then":         text("`all`: whenever this step runs, all later steps also run. A step with `source` always has this effect."),
 		"generated_by": text("An attribute of the resource that writes the step's local files, such as its `id`. While it is unknown, the plan does not read them."),
 		"file": schema.SingleNestedAttribute{
 			Optional: true, MarkdownDescription: "Writes a file, or uploads a file or a directory. Exactly one of `file` and `shell`.",

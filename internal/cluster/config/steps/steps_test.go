@@ -70,6 +70,7 @@ func TestMisplacedContent(t *testing.T) {
 		"an empty file":           {step: Object{File: &File{Content: new("")}}},
 		"a source":                {step: Object{File: &File{Source: new("a")}}},
 		"an empty source":         {Object{File: &File{Source: new("")}}, "The file has no content"},
+		"the name of a script":    {Object{Shell: &Shell{Script: new("install.sh")}}, "The script is a path"},
 		"the path of a script":    {Object{Shell: &Shell{Script: new("./scripts/install.sh")}}, "The script is a path"},
 		"a script on the machine": {step: Object{Shell: &Shell{Script: new("/opt/install.sh")}}},
 		"a script in a directory": {step: Object{Shell: &Shell{Script: new("./install.sh"), Dir: new("/opt")}}},
