@@ -307,7 +307,7 @@ variable "retry_interval" {
 }
 
 variable "rollout" {
-  description = "How a new version is rolled out."
+  description = "How a change is rolled out to the servers."
   type        = any
   default     = null
 }
