@@ -101,7 +101,8 @@ func TestImageOfAnotherState(t *testing.T) {
 
 	c.done(c.instances.Delete(t.Context(), &computepb.DeleteInstanceRequest{Project: c.project, Zone: c.zones["a"], Instance: c.name + "-a"}))
 	third, out := build("February", "-replace", "holdfast_image.base")
-	if third != second+"-2" || strings.Contains(out, "An image with this content exists") {
+	shown, _, _ := strings.Cut(out, "Creating...")
+	if third != second+"-2" || strings.Contains(shown, "An image with this content exists") {
 		t.Errorf("-replace of %s built %s:\n%s", second, third, out)
 	}
 	requireImages(first, second, third)

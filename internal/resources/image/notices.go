@@ -41,7 +41,8 @@ func warnOfRemainingImages(err error, ds *diag.Diagnostics) {
 	}
 }
 
-// warnOfEarlierBuild reports that a new resource builds an image again that may belong to a lost state.
+// warnOfEarlierBuild reports that a new resource builds an image again that may belong to a lost state. The plan that
+// Terraform repeats during an apply has no private state, so a replacement with create_before_destroy gets the warning there.
 func warnOfEarlierBuild(builds []gcemodel.Image, ds *diag.Diagnostics) {
 	k := slices.IndexFunc(builds, func(i gcemodel.Image) bool { return !i.Retired && !i.Unfinished })
 	if k < 0 {
@@ -49,7 +50,7 @@ func warnOfEarlierBuild(builds []gcemodel.Image, ds *diag.Diagnostics) {
 	}
 	ds.Append(diags.Warning(problem.Error{What: "An image with this content exists",
 		Why: "the apply builds another image next to " + builds[k].Name,
-		Next: "If that image belongs to a state that was lost, import it instead, which keeps the machines that boot it:\n\n  terraform import ADDRESS " +
+		Next: "With -replace, that is intended. If the image belongs to a state that was lost, import it instead, which keeps the machines that boot it:\n\n  terraform import ADDRESS " +
 			shell.Word(builds[k].Project+"/"+builds[k].Name)}))
 }
 

@@ -133,7 +133,7 @@ func TestImageOfTemplate(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	image := c.bake()
 	template := func(name, source string) *computepb.InstanceTemplate {
-		return &computepb.InstanceTemplate{Name: &name, Properties: &computepb.InstanceProperties{
+		return &computepb.InstanceTemplate{Name: &name, Properties: &computepb.InstanceProperties{MachineType: new("e2-small"),
 			Disks: []*computepb.AttachedDisk{{Boot: new(true), InitializeParams: &computepb.AttachedDiskInitializeParams{SourceImage: &source}}}}}
 	}
 	global, regional := dial(c, computeapi.NewInstanceTemplatesRESTClient), dial(c, computeapi.NewRegionInstanceTemplatesRESTClient)
