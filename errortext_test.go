@@ -29,6 +29,7 @@ var textBoundaries = map[string]string{
 	"operator.alreadyLeads":    "a released node has no error code for a transfer to the leader",
 	"migrate.isTransient":      "Consul's API has no error codes",
 	"migrate.complete":         "Consul's API has no error codes",
+	"migrate.caller":           "the lines of Consul's log have no codes",
 	"migrate.setHolderOfLarge": "Consul's API has no error codes",
 	"migrate.expiresTooSoon":   "Consul's API has no error codes",
 	"consulagent.isOutage":     "Consul's API has no error codes",

@@ -59,10 +59,14 @@ func (c *consul) Describe(ctx context.Context) (Info, error) {
 		return Info{}, err
 	}
 	c.version, c.acl = self.Config.Version, mode
-	return Info{
-		Product: Consul, TokenHash: c.tokenHash(), Notes: c.notes(ctx), Sealed: isZero(self.DebugConfig.RequestLimitsReadRate),
+	info := Info{
+		Product: Consul, TokenHash: c.tokenHash(), Sealed: isZero(self.DebugConfig.RequestLimitsReadRate),
 		State: migrateproto.State{Datacenter: self.Config.Datacenter, ACL: mode, Enforces: consulEnforces(keyList)},
-	}, nil
+	}
+	if !info.Sealed && c.frozen == nil { // Consul retries a refused list of peers for more than ten seconds
+		info.Notes = c.notes(ctx)
+	}
+	return info, nil
 }
 
 // notes describes the data of features that Holdfast lacks. It ignores errors, because Consul versions and editions

@@ -70,11 +70,12 @@ func (m *Mover) awaitNoCallers(ctx context.Context) error {
 	return callersRefusal(callers)
 }
 
-// callersRefusal returns an error that names the callers, or nil if there are none.
+// callersRefusal returns an error that names each address with one of its requests, or nil without callers.
 func callersRefusal(callers []migrate.Caller) error {
 	if len(callers) == 0 {
 		return nil
 	}
+	callers = slices.CompactFunc(callers, func(a, b migrate.Caller) bool { return a.Address == b.Address })
 	var names []string
 	for _, c := range callers[:min(len(callers), maxNamed)] {
 		names = append(names, c.String())
