@@ -27,9 +27,9 @@ resource "terraform_data" "build" {
 
 locals {
   steps = [
-    { name = "tree", file = { source = "${path.module}/app", path = "/opt/" } },
     { name = "unit", file = { source = "unit.conf", path = "/tmp/" } },
     { name = "install", shell = { scripts = ["install.sh"] } },
+    { name = "tree", file = { source = "${path.module}/app", path = "/opt/" } },
   ]
 }
 
@@ -38,6 +38,9 @@ resource "holdfast_image" "base" {
   name      = "${var.name}-base"
   zone      = var.zones["a"]
   network   = var.network
+  os_login  = true
+  user      = var.os_login_user
+  kms_key   = var.kms_key
   provision = [
     { name = "tree", file = { source = "baked/", path = "/opt/baked" } },
     { name = "check", shell = { scripts = ["baked/check.sh"] } },
@@ -48,7 +51,7 @@ resource "holdfast_client_pool" "web" {
   location   = holdfast_cluster.this.location
   cluster_id = holdfast_cluster.this.id
   name       = "web"
-  gce        = { for key in ["image", "ssh_via", "user"] : key => holdfast_cluster.this.gce[key] }
+  gce        = { for key in ["image", "ssh_via", "user", "os_login", "kms_key"] : key => holdfast_cluster.this.gce[key] }
   nodes      = { x = { zone = var.zones["a"] } }
   provision  = local.steps
 }
@@ -136,7 +139,7 @@ func TestUploads(t *testing.T) {
 			t.Fatal(err)
 		}
 	}
-	if out := terraform.Unwrap(c.plan()); !strings.Contains(out, "No changes") || !strings.Contains(out, "The plan assumes the files of the last apply") {
+	if out := terraform.Unwrap(c.tf.Must(t, 0, "plan", "-input=false")); !strings.Contains(out, "No changes") || !strings.Contains(out, "The plan assumes the files of the last apply") {
 		t.Errorf("the plan without the files:\n%s", out)
 	}
 	c.tf.Must(t, 0, "destroy", "-auto-approve", "-input=false")

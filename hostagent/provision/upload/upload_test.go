@@ -336,7 +336,7 @@ func TestRandomEdits(t *testing.T) {
 		local, want := filesIn(t, r.local), filesIn(t, r.remote)
 		lacks := map[string]bool{}
 		for name, text := range local {
-			if had := want[name] + "    "; text[3] != '/' && had[4] != text[4] {
+			if had := want[name] + "     "; text[3] != '/' && had[4] != text[4] {
 				lacks[text[4:]] = true
 			}
 		}
