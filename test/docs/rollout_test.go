@@ -72,7 +72,7 @@ func TestRolloutControls(t *testing.T) {
 // TestBackupAction invokes the action of the guide to pipelines.
 func TestBackupAction(t *testing.T) {
 	t.Parallel()
-	if _, err := newShell(t).try("terraform apply -help | grep -e -invoke || terraform plan -help | grep -e -invoke"); err != nil {
+	if _, err := newShell(t).try(`terraform version -json | jq -e '.terraform_version | split(".")[1] | tonumber >= 14'`); err != nil {
 		t.Skip("actions need Terraform 1.14 or later")
 	}
 	dir := t.TempDir()
