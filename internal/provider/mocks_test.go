@@ -37,7 +37,7 @@ func TestMockValuesFollowTheSchema(t *testing.T) {
 			mocked[b.Type+" "+b.Labels[0]+"."+name] = true
 		}
 	}
-	emptyIsValid := []string{"renewed_certificates", "values", "values_base64"}
+	emptyIsValid := []string{"provision_sha256", "renewed_certificates", "values", "values_base64"}
 	for kind, all := range map[string]map[string]*tfprotov6.Schema{"mock_resource": schemas.ResourceSchemas, "mock_data": schemas.DataSourceSchemas} {
 		for typeName, schema := range all {
 			for _, a := range schema.Block.Attributes {

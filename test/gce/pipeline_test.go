@@ -28,13 +28,13 @@ type pipeline struct {
 	observer, operator string // private keys
 }
 
-// newPipeline writes the guide's files. It replaces only the bucket and the waiting time.
+// newPipeline writes the guide's files. It replaces only the bucket, the service account and the waiting time.
 func newPipeline(t *testing.T) pipeline {
 	g, backups := newGuide(t), newBucket(t)
 	g.tf.Path = t.TempDir()
 	g.prepare()
 	g.page = readFile(t, "../../docs/guides/pipeline.md")
-	local := strings.NewReplacer("gs://acme-backups/orders", backups.destination, `"5m"`, `"20s"`)
+	local := strings.NewReplacer("gs://acme-backups/orders", backups.destination, "orders@acme-prod.iam.gserviceaccount.com", account, `"5m"`, `"20s"`)
 	g.tf.File(t, "main.tf", local.Replace(g.configuration("The configuration")))
 	g.tf.File(t, "bucket_override.tf", fmt.Sprintf(strings.Replace(trustBucket, `module "orders"`, `resource "holdfast_cluster" "this"`, 1), backups.certificate))
 	must(t, os.MkdirAll(filepath.Join(g.tf.Path, "tests", "mocks"), 0o700))

@@ -163,6 +163,15 @@ func attributes(t *testing.T, text string) map[string]attribute {
 	return found
 }
 
+// mapOfObjects returns the types of the fields if a type is a map of objects, and otherwise nil.
+func mapOfObjects(kind json.RawMessage) (fields map[string]json.RawMessage) {
+	text, isMap := strings.CutPrefix(string(kind), `["map",["object",`)
+	if !isMap || json.Unmarshal([]byte(strings.TrimSuffix(text, "]]")), &fields) != nil {
+		return nil
+	}
+	return fields
+}
+
 func collect(t *testing.T, found map[string]attribute, at string, text json.RawMessage) {
 	t.Helper()
 	var b block
@@ -178,6 +187,13 @@ func collect(t *testing.T, found map[string]attribute, at string, text json.RawM
 			use = "optional"
 		}
 		path := at + "." + name
+		if fields := mapOfObjects(a.Type); fields != nil && use == "computed" { // a configuration reads it like a nested attribute
+			for field, kind := range fields {
+				found[path+"."+field] = attribute{string(kind), use, true}
+			}
+			found[path] = attribute{"map of objects", use, true}
+			continue
+		}
 		if a.NestedType == nil {
 			found[path] = attribute{string(a.Type), use, !a.WriteOnly}
 			continue

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/google/go-cmp/cmp"
+	"github.com/google/go-cmp/cmp/cmpopts"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -103,7 +104,7 @@ func TestRevertOfExitedCanary(t *testing.T) {
 		if soaking {
 			want = []Restart{{Node: "c", Log: "boltdb", Convert: "wal"}}
 		}
-		if diff := cmp.Diff(want, Reverts(u.Want, nodes)); diff != "" {
+		if diff := cmp.Diff(want, Reverts(u.Want, nodes), cmpopts.EquateEmpty()); diff != "" {
 			t.Errorf("soaking %t: %s", soaking, diff)
 		}
 	}

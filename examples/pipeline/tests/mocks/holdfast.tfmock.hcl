@@ -41,11 +41,12 @@ mock_resource "holdfast_client_pool" {
 
 mock_resource "holdfast_image" {
   defaults = {
-    id            = "acme-prod/holdfast-0123456789abcdef"
-    image_name    = "holdfast-0123456789abcdef"
-    image         = "projects/acme-prod/global/images/holdfast-0123456789abcdef"
-    made_from     = "projects/debian-cloud/global/images/debian-12-bookworm-v20270112"
-    binary_sha256 = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+    id               = "acme-prod/holdfast-0123456789abcdef"
+    image_name       = "holdfast-0123456789abcdef"
+    image            = "projects/acme-prod/global/images/holdfast-0123456789abcdef"
+    made_from        = "projects/debian-cloud/global/images/debian-12-bookworm-v20270112"
+    binary_sha256    = "0123456789abcdef0123456789abcdef0123456789abcdef0123456789abcdef"
+    leftover_machine = ""
   }
 }
 

@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/instances"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/steps"
 )
 
@@ -100,13 +101,10 @@ func directoryAttributes(of string) map[string]schema.Attribute {
 	}
 }
 
-func instancesAttribute() schema.MapNestedAttribute {
-	return schema.MapNestedAttribute{Computed: true, MarkdownDescription: "With `gce`: the machine of each node, by name. Replacing a machine does not change these values.",
-		NestedObject: schema.NestedAttributeObject{Attributes: map[string]schema.Attribute{
-			"name":      schema.StringAttribute{Computed: true, MarkdownDescription: "Name of the instance."},
-			"zone":      schema.StringAttribute{Computed: true, MarkdownDescription: "Zone of the instance."},
-			"self_link": schema.StringAttribute{Computed: true, MarkdownDescription: "URL of the instance."},
-		}}}
+// instancesAttribute is not a nested attribute, because Terraform's mocks leave a nested map empty.
+func instancesAttribute() schema.MapAttribute {
+	return schema.MapAttribute{ElementType: instances.Type, Computed: true,
+		MarkdownDescription: "With `gce`: the `name`, `zone` and `self_link` of each node's instance, by node. Replacing a machine does not change these values."}
 }
 
 func caCertificateAttribute() schema.Attribute {
