@@ -55,7 +55,7 @@ func BenchmarkThroughIAP(b *testing.B) {
 		}
 		c.tf.Apply(b)
 		b.Run("plan/nodes="+text, func(b *testing.B) {
-			measure(b, c.tf.Path, measured, c.tf.Program(), "plan", "-detailed-exitcode", "-input=false")
+			measure(b, c.tf.Path, measured, c.tf.Program(), "plan", "-detailed-exitcode", "-input=false", "-no-color")
 		})
 		b.Run("status/nodes="+text, func(b *testing.B) {
 			measure(b, c.tf.Path, measured, terraform.Built(b), "status", "-location", "gce:"+c.project+"/"+c.name)

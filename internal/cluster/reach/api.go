@@ -138,6 +138,11 @@ func (c *Cluster) query(ctx context.Context, name string, withToken bool) (obser
 	}
 	node := c.platform.Node(name)
 	defer platform.Reserve(ctx, node)()
+	if c.logins != nil { // a login may outlast the agent's timeout, and only its own error has the cause
+		if err := c.logins.LogIn(ctx, name); err != nil {
+			return observe.Node{Name: name, Err: err}, ""
+		}
+	}
 	n := observe.Agents(ctx, c.platform, []string{name})[name]
 	if n.Reachable() && n.Status.Node != name { // its address may have been given to another machine
 		return observe.Node{Name: name, Err: fmt.Errorf("its machine is that of node %q", n.Status.Node)}, ""

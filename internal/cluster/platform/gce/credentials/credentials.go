@@ -2,7 +2,7 @@
 // SPDX-License-Identifier: MPL-2.0
 
 // Package credentials authenticates to Google's APIs for the provider and the command line. It links none of Google's API
-// clients, which would double the size of the holdfast binary.
+// clients, which would enlarge the holdfast binary and slow its start.
 //
 // The credentials are selected as in Google's Terraform provider (GetCredentials in google/transport/config.go), so that both
 // providers act as the same principal.
