@@ -1,5 +1,6 @@
 locals {
   region = replace(sort(var.zones)[0], "/-[a-z]$/", "")
+  hosts  = [for url in values(var.cluster.endpoints) : regex("^https://(.+):\\d+$", url)[0]]
 
   startup_script = templatefile("${path.module}/startup.sh.tftpl", {
     project        = var.project
@@ -12,7 +13,7 @@ locals {
       bind_addr = "{{ GetPrivateIP }}"
       ports     = { dns = 8600 }
       # The addresses are reserved, so the machines need no permission to list instances.
-      retry_join                  = [for url in values(var.cluster.endpoints) : regex("^https://(.+):\\d+$", url)[0]]
+      retry_join                  = formatlist("%s:%d", local.hosts, try(var.config.ports.server, 8300))
       ca_file                     = "/etc/holdfast-client/ca.crt"
       auto_encrypt                = { tls = true, token_file = "/etc/holdfast-client/token" }
       advertise_reconnect_timeout = "5m"

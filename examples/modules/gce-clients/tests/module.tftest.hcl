@@ -27,7 +27,7 @@ variables {
 
 run "defaults" {
   assert {
-    condition     = strcontains(google_compute_region_instance_group_manager.this.all_instances_config[0].metadata["startup-script"], "\"retry_join\":[\"10.0.0.1\",\"10.0.0.2\"]")
+    condition     = strcontains(google_compute_region_instance_group_manager.this.all_instances_config[0].metadata["startup-script"], "\"retry_join\":[\"10.0.0.1:8300\",\"10.0.0.2:8300\"]")
     error_message = "The machines must join the cluster's nodes."
   }
   assert {
