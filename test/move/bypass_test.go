@@ -111,8 +111,6 @@ func (g *guide) expectRefusal(command string, texts ...string) {
 
 // TestBypassingClients has clients of Consul's servers. Those that holdfast migrate finds prevent both switches. The others get
 // errors while Holdfast serves, and keep their writes on the way back.
-//
-// It fails if the fence lacks read_rate, if the switch ends no watches, and if the way back takes no key for newer.
 func TestBypassingClients(t *testing.T) {
 	require(t)
 	f := newFleet(t, 1)
