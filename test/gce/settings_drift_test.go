@@ -8,11 +8,13 @@ package gce
 import (
 	"context"
 	"encoding/json"
+	"flag"
 	"fmt"
 	"maps"
 	"net"
 	"path"
 	"reflect"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -44,6 +46,8 @@ const (
 	// nightlyCells is the size of the sample of TestSettingsDrift.
 	nightlyCells = 24
 )
+
+var driftCells = flag.String("cells", "", "run only the cases of TestSettingsDrift that match this `expression`, such as 'segment_size_mb, by a flag'")
 
 // A storageSetting is a setting of the backend, of verification or of failover.
 type storageSetting struct {
@@ -223,11 +227,15 @@ func TestSettingsDrift(t *testing.T) {
 		applies bool
 	}
 	var cells []cell
+	selected, err := regexp.Compile(*driftCells)
+	must(t, err)
 	all := storageSettings(t, m.spec)
 	for i, w := range ways {
 		changed := slices.DeleteFunc(slices.Clone(all), func(s storageSetting) bool { return !w.exists(s) })
 		for j, s := range changed {
-			cells = append(cells, cell{w, s, j == i%len(changed)})
+			if selected.MatchString(s.name + ", by " + w.name) {
+				cells = append(cells, cell{w, s, j == i%len(changed)})
+			}
 		}
 	}
 	for _, c := range sample.Draw(sample.Read(t), nightlyCells, cells) {
