@@ -22,7 +22,10 @@ import (
 //
 // The checksums are written last, and only if the whole original is intact. After an error, Consul therefore refuses
 // whatever was written.
-func Reindex(w io.Writer, r io.Reader, index uint64) error {
+//
+// confirm, if not nil, is called before the checksums are written. Its error leaves an archive that Consul refuses. A failure of the
+// upload would not suffice, because a follower passes what it has received to the leader.
+func Reindex(w io.Writer, r io.Reader, index uint64, confirm func() error) error {
 	unzipped, err := gzip.NewReader(r)
 	if err != nil {
 		return damaged(err)
@@ -47,6 +50,11 @@ func Reindex(w io.Writer, r io.Reader, index uint64) error {
 	}
 	if err := verifyEnd(in, unzipped, sumLine(metaFile, oldMeta), stateSum); err != nil {
 		return err
+	}
+	if confirm != nil {
+		if err := confirm(); err != nil {
+			return err
+		}
 	}
 	if err := writeSmall(out, sumsFile, []byte(sumLine(metaFile, newMeta)+stateSum)); err != nil {
 		return err

@@ -66,7 +66,7 @@ func sumsOf(meta, state string) string {
 func reindex(t *testing.T, file []byte, index uint64) (meta string, err error) {
 	t.Helper()
 	var out bytes.Buffer
-	err = consuldata.Reindex(&out, bytes.NewReader(file), index)
+	err = consuldata.Reindex(&out, bytes.NewReader(file), index, nil)
 	copied, unreadable := unpack(out.Bytes())
 	if err != nil {
 		if _, ok := copied["SHA256SUMS"]; ok || unreadable == nil {
@@ -131,6 +131,18 @@ func TestReindexRefusesEveryTruncation(t *testing.T) {
 		if _, err := reindex(t, file[:n], 1000); err == nil {
 			t.Errorf("%d of %d bytes were accepted", n, len(file))
 		}
+	}
+}
+
+func TestRefusedReindexLeavesNoArchive(t *testing.T) {
+	refusal := errors.New("the move has changed")
+	var out bytes.Buffer
+	file := consuldatatest.Archive([]byte(`{"Index":7}`), []byte("state"))
+	if err := consuldata.Reindex(&out, bytes.NewReader(file), 1000, func() error { return refusal }); !errors.Is(err, refusal) {
+		t.Errorf("got %v, want the refusal", err)
+	}
+	if _, err := reindex(t, out.Bytes(), 1000); err == nil {
+		t.Error("what was written is a complete archive")
 	}
 }
 

@@ -157,10 +157,12 @@ func (c *consul) restore(ctx context.Context, reindex func(saved uint64) (index 
 	upload, archive := io.Pipe()
 	rewritten := make(chan error, 1) // receives the one result of the goroutine
 	go func() {
-		err := consuldata.Reindex(archive, &progressReader{saved.Body, idle}, index)
-		if err == nil && c.guard != nil { // Consul restores nothing before the upload has ended
-			err = c.guard(bound)
-		}
+		err := consuldata.Reindex(archive, &progressReader{saved.Body, idle}, index, func() error {
+			if c.guard == nil {
+				return nil
+			}
+			return c.guard(bound)
+		})
 		rewritten <- err
 		archive.CloseWithError(err)
 	}()
