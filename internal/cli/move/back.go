@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cli/migrate"
@@ -44,7 +45,7 @@ func (m *Mover) SwitchBack(ctx context.Context) error {
 	}
 	m.options.Progress("Consul accepts writes. Copying the changes and the locks")
 	// The locks are held before the copy, against clients that reach Consul directly, and again after it, when they are final.
-	for _, step := range []func(context.Context) error{m.holdLocks, m.copy.Equalize} {
+	for _, step := range []func(context.Context) error{m.holdLocksEarly, m.copy.Equalize} {
 		if err := m.persist(ctx, step); err != nil {
 			return err
 		}
@@ -147,10 +148,17 @@ func (m *Mover) lift(ctx context.Context) (migrate.Fence, error) {
 	return fence, err
 }
 
+// holdLocksEarly omits the delays of keys that Consul lacks. The copy may yet write one, which the end of its delay would delete.
+func (m *Mover) holdLocksEarly(ctx context.Context) error {
+	return m.hold(ctx, slices.DeleteFunc(slices.Clone(m.copy.Delays()), func(d migrateproto.Delay) bool { return !m.copy.Has(d.Key) }))
+}
+
 // holdLocks gives Consul the locks and lock delays that Holdfast had at the last pass.
-func (m *Mover) holdLocks(ctx context.Context) error {
+func (m *Mover) holdLocks(ctx context.Context) error { return m.hold(ctx, m.copy.Delays()) }
+
+func (m *Mover) hold(ctx context.Context, delays []migrateproto.Delay) error {
 	if err := m.unchanged(ctx); err != nil {
 		return err
 	}
-	return m.fleet.HoldLocks(ctx, withDelays(m.copy.Sessions(), m.copy.Delays(), m.copy.Has), m.holdfast.Info.Receipt)
+	return m.fleet.HoldLocks(ctx, withDelays(m.copy.Sessions(), delays, m.copy.Has), m.holdfast.Info.Receipt)
 }

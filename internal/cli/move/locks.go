@@ -82,10 +82,12 @@ func (w *lockWatch) delays(now time.Time, freed [][]byte) (all []migrateproto.De
 func withDelays(sessions []migrateproto.Session, delays []migrateproto.Delay, exists func(key []byte) bool) []migrateproto.Session {
 	all := slices.Clone(sessions)
 	for _, delay := range delays {
-		s := api.Session{ID: uuids.Derive(uuid.Nil(), delay.Key).String(), Name: "lock delay", LockDelay: delay.For, Behavior: "delete"}
+		s := api.Session{Name: "lock delay", LockDelay: delay.For, Behavior: "delete"}
 		if exists(delay.Key) {
 			s.Behavior = "release"
 		}
+		// A stand-in cannot change its behavior, so each behavior has its own ID.
+		s.ID = uuids.Derive(uuid.Nil(), append([]byte(s.Behavior+" "), delay.Key...)).String()
 		all = append(all, migrateproto.Session{Session: s, Locks: [][]byte{delay.Key}, Lost: true})
 	}
 	return all

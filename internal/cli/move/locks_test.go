@@ -71,6 +71,10 @@ func TestADelayCreatesNoKey(t *testing.T) {
 	if len(got) != 2 || got[0].Behavior != "release" || got[1].Behavior != "delete" || !got[0].Lost || got[0].ID == got[1].ID {
 		t.Errorf("got %+v", got)
 	}
+	copied := withDelays(nil, delays, func([]byte) bool { return true })
+	if copied[0].ID != got[0].ID || copied[1].ID == got[1].ID {
+		t.Errorf("a key that now exists keeps the session that deletes it, or the other one has a new session: %+v", copied)
+	}
 }
 
 func TestOutlasted(t *testing.T) {
