@@ -106,6 +106,14 @@ func (f Fence) AtLeader() bool {
 	return slices.ContainsFunc(f, func(s FencedServer) bool { return s.Leader && s.Fenced })
 }
 
+// CheckLeader returns a transient error unless the leader is known to be fenced.
+func (f Fence) CheckLeader() error {
+	if f.AtLeader() {
+		return nil
+	}
+	return transientError{errors.Join(errors.New("no fenced leader of Consul responds"), f.Unknown())}
+}
+
 // Unknown returns an error that names the servers whose state is unknown, or nil.
 func (f Fence) Unknown() error {
 	var errs []error

@@ -6,10 +6,12 @@ package migrate
 import (
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -30,6 +32,24 @@ type frozen struct {
 
 // Freeze saves a snapshot, from which Consul is read as Source and Target until Thaw.
 func (f Fleet) Freeze(ctx context.Context) error { return f.c.freeze(ctx) }
+
+// FreezeAll is Freeze for a fenced Consul. It fails transiently if the snapshot lacks an entry of the leader's log. A write that
+// passed before the fence is in no index of the leader while it waits for the disk, and is acknowledged afterwards.
+func (f Fleet) FreezeAll(ctx context.Context) error {
+	if err := f.Freeze(ctx); err != nil {
+		return err
+	}
+	fence, err := f.servers(ctx)
+	if err != nil {
+		return err
+	}
+	fence.each(ctx, (*FencedServer).inspect, func(s *FencedServer) bool { return s.Leader })
+	saved := strconv.FormatUint(f.c.frozen.contents.Index, 10)
+	if !slices.ContainsFunc(fence, func(s FencedServer) bool { return s.Leader && s.self.Stats.Raft.Last == saved }) {
+		return transientError{errors.Join(errors.New("the leader of Consul has not confirmed that its snapshot is complete"), fence.Unknown())}
+	}
+	return nil
+}
 
 // Thaw makes reads use the API again.
 func (f Fleet) Thaw() { f.c.frozen = nil }

@@ -246,7 +246,7 @@ func notEnforced(fence migrate.Fence) error {
 func (f *forward) open(ctx context.Context, start time.Time) error {
 	f.options.Progress("Consul is fenced. Copying the last changes and the sessions")
 	err := f.persist(ctx, func(ctx context.Context) error {
-		if err := f.fleet.Freeze(ctx); err != nil {
+		if err := f.fleet.FreezeAll(ctx); err != nil {
 			return err
 		}
 		if err := f.copy.Equalize(ctx); err != nil {
@@ -277,7 +277,10 @@ func (f *forward) open(ctx context.Context, start time.Time) error {
 func (m *Mover) endWatches(ctx context.Context) error {
 	err := m.persist(ctx, func(ctx context.Context) error {
 		fence, err := m.fleet.Fence(ctx)
-		if err != nil || !isClosed(fence) { // the status then asks for the fence
+		if err != nil || stateOf(fence).open > 0 { // the status then asks for the fence
+			return err
+		}
+		if err := fence.CheckLeader(); err != nil {
 			return err
 		}
 		return m.fleet.EndWatches(ctx, m.unchanged)
