@@ -45,7 +45,7 @@ var commonEdits = []commonEdit{
 	{name: "label", variable: `labels = { team = "sales" }`},
 	{name: "machine-type", variable: `machine_type = "n2-standard-8"`},
 	{name: "image", variable: `image = "debian-cloud/debian-13"`,
-		miss: miss{30, 1, "policies match a line for each deleted machine"}},
+		miss: miss{31, 1, "policies match a line for each deleted machine"}},
 	{name: "disk-size", variable: `data = { type = "ssd", size_gb = 120 }`,
 		miss: miss{34, 1, "policies match a line for each grown disk"}},
 	{name: "add-client",
