@@ -8,13 +8,11 @@ package redirect_test
 import (
 	"bytes"
 	"context"
-	"errors"
 	"fmt"
 	"io"
 	"net"
 	"net/http"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strings"
 	"sync"
@@ -28,6 +26,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/redirect"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/statefile"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/harness"
+	"github.com/holdfastdb/terraform-provider-holdfast/test/terraform"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/wait"
 )
 
@@ -82,24 +82,9 @@ func TestCommand(t *testing.T) {
 	expect("redirect -undo -allow-stale", 0, "is not redirected", false)
 }
 
-// holdPort makes another process listen on a port of 127.0.0.1.
-func holdPort(t *testing.T, port int) (stop func()) {
-	t.Helper()
-	l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1), Port: port})
-	must(t, err)
-	socket, err := l.File()
-	must(t, err)
-	holder := exec.CommandContext(t.Context(), "sleep", "infinity")
-	holder.ExtraFiles = []*os.File{socket}
-	must(t, errors.Join(holder.Start(), socket.Close(), l.Close()))
-	return func() {
-		must(t, holder.Process.Kill())
-		_ = holder.Wait() // it was killed
-	}
-}
-
 // A node whose move is finalized opens the agent's ports when it is told to, and not merely because they are free.
 func TestRetirement(t *testing.T) {
+	binary := terraform.Built(t)
 	if !enter(t) {
 		return
 	}
@@ -130,18 +115,15 @@ func TestRetirement(t *testing.T) {
 	file := statefile.File[record]{Name: redirect.NodeFile, Encoding: statefile.Checked, Version: 1, VersionOf: func(r *record) *int { return &r.Version }}
 	must(t, file.Save(dir, record{Move: migrateproto.Move{Phase: migrateproto.Finalized, Revision: 1}, Owner: migrateproto.Holdfast}))
 
-	ctx, stop := context.WithCancel(t.Context())
-	var running sync.WaitGroup
-	defer running.Wait()
-	defer stop()
-	running.Go(func() {
-		env := cli.Env{Stdout: io.Discard, Stderr: io.Discard, Getenv: func(string) string { return "" }, Version: "test"}
-		cli.Run(ctx, []string{"engine", "-server=false", "-config-file", config}, env)
-	})
+	ctx := t.Context()
+	node, err := harness.Start(harness.Holdfast{binary}.Engine("-server=false", "-config-file", config), harness.Options{Log: filepath.Join(t.TempDir(), "node.log")})
+	must(t, err)
+	defer node.Kill()
 	expect("redirect", "exit 0")
-	stopAgent := holdPort(t, 8500)
+	agent, err := net.Listen("tcp", "127.0.0.1:8500")
+	must(t, err)
 	expect("redirect -undo", "still runs", "exit 1")
-	stopAgent()
+	must(t, agent.Close())
 
 	const status = agentURL + "_status/stores"
 	lasting := newClient(nil)
