@@ -26,7 +26,7 @@ func TestRedacted(t *testing.T) {
 			{Name: "content", File: &FileStep{Path: "/a", Content: value}},
 			{Name: "template", File: &FileStep{Path: "/b", Template: value, Vars: map[string]string{"v": value, "empty": ""}}},
 			{Name: "inline", Shell: &ShellStep{Inline: []string{value}, Env: map[string]string{"V": value}}},
-			{Name: "script", Shell: &ShellStep{Script: value}},
+			{Name: "script", Shell: &ShellStep{Script: value, Interpreter: []string{"/usr/bin/env", "V=" + value, "/bin/sh"}}},
 		}
 		return s
 	}

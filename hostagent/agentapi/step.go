@@ -68,7 +68,7 @@ func (s *Spec) Redacted() *Spec {
 	return &redacted
 }
 
-// digests returns a copy of steps in which scripts, contents and variables are replaced by hashes. It is idempotent.
+// digests returns a copy of steps in which scripts, arguments, contents and variables are replaced by hashes. It is idempotent.
 func digests(steps []Step) []Step {
 	steps = slices.Clone(steps)
 	for i := range steps {
@@ -81,6 +81,10 @@ func digests(steps []Step) []Step {
 		if s.Shell != nil {
 			sh := *s.Shell
 			sh.Script, sh.Env = digest(sh.Script), values(sh.Env)
+			sh.Interpreter = slices.Clone(sh.Interpreter)
+			for k := 1; k < len(sh.Interpreter); k++ {
+				sh.Interpreter[k] = digest(sh.Interpreter[k])
+			}
 			if len(sh.Inline) > 1 || len(sh.Inline) == 1 && !digestRE.MatchString(sh.Inline[0]) {
 				sh.Inline = []string{digest(strings.Join(sh.Inline, "\n") + "\n")}
 			}
