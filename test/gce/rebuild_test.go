@@ -125,7 +125,7 @@ func TestImageOfAnotherState(t *testing.T) {
 	images.Must(t, 0, "destroy", "-auto-approve", "-input=false")
 	requireImages(first)
 	c.tf.Must(t, 0, "destroy", "-auto-approve", "-input=false")
-	requireImages()
+	requireImages(first) // production's configuration still names it
 }
 
 // TestImageBuildIsDebugged fails builds and keeps their machines, which the next apply or destroy deletes. The output of the

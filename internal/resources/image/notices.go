@@ -30,7 +30,7 @@ func warnOfKeptImage(image string, kept []gcemodel.Retention, ds *diag.Diagnosti
 		why += fmt.Sprintf("; and %d more", len(users)-shown)
 	}
 	ds.Append(diags.Warning(problem.Error{What: "The former image is kept while it is in use", Why: why,
-		Next: "Once nothing needs it, it is deleted by the next apply that replaces or deletes a machine of a cluster in its project, " +
+		Next: "Once nothing needs it, it is deleted by the next apply that replaces a machine of a cluster in its project, " +
 			"or that changes an image of this name."}))
 }
 

@@ -303,7 +303,7 @@ func (p *Platform) Narrow(ctx context.Context, c platform.Cluster, progress func
 // NarrowAfterPool implements platform.Narrower.
 func (p *Platform) NarrowAfterPool(ctx context.Context, id string, progress func(string)) error {
 	defer p.progress.To(progress)()
-	p.collectImages(ctx)
+	p.usesChanged.Store(false) // a pool that replaces this one may need the image of the removed machines
 	_, err := p.converge(ctx, id, func(have model.Observed) (model.Plan, error) {
 		return model.NarrowingAfterPool(have.Of(id))
 	})
@@ -488,14 +488,11 @@ func sameSSHNode(a, b ssh.Node) bool {
 		a.Route.Name == b.Route.Name && slices.Equal(a.HostKeys, b.HostKeys)
 }
 
-// Destroy implements platform.Platform. Deleting the machines also stops their engines and agents.
+// Destroy implements platform.Platform. Deleting the machines also stops their engines and agents. Their image stays, because
+// the cluster that replaces this one may need it.
 func (p *Platform) Destroy(ctx context.Context, id string, progress func(string)) error {
 	defer p.progress.To(progress)()
-	if err := p.destroy(ctx, id); err != nil {
-		return err
-	}
-	p.collectImages(ctx)
-	return nil
+	return p.destroy(ctx, id)
 }
 
 // Remove implements platform.Platform.

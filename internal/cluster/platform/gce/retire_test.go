@@ -80,7 +80,8 @@ func (c *cloud) loseMachine(zone, name string) {
 }
 
 // An image outlives its resource while a cluster needs it, even if the cluster's only machine is lost at that moment. The apply that
-// moves the cluster to another image deletes it, and so does a destroy. It fails if Collect ignores model.Retain.
+// moves the cluster to another image deletes it. A destroy does not, because it may be half of a replacement.
+// It fails if Collect ignores model.Retain.
 func TestImageInUse(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	cluster := modeltest.Cluster("a")
@@ -108,7 +109,7 @@ func TestImageInUse(t *testing.T) {
 	if err := c.unconfigured().Destroy(t.Context(), cluster.ID, nil); err != nil {
 		t.Fatal(err)
 	}
-	c.requireImages()
+	c.requireImages(third.Name + " deprecated")
 }
 
 // A cluster that names a family can recreate a machine between the destruction of the family's only image and the next build.
@@ -188,15 +189,17 @@ func TestUsesAreUnknown(t *testing.T) {
 func TestClusterCannotCollect(t *testing.T) {
 	c := newCloud(t, emulator.Config{})
 	image := c.bake()
-	c.ensure(c.open(bootsFrom(image.Path())), modeltest.Cluster("a"))
+	p, cluster := c.open(bootsFrom(image.Path())), modeltest.Cluster("a")
+	c.ensure(p, cluster)
 	c.retire(image)
 	c.Deny(modeltest.Project, "compute.images.list")
+	p.usesChanged.Store(true)
 	var said []string
-	if err := c.open().Destroy(t.Context(), modeltest.ClusterID, func(line string) { said = append(said, line) }); err != nil {
+	if err := p.Narrow(t.Context(), cluster, func(line string) { said = append(said, line) }); err != nil {
 		t.Fatal(err)
 	}
-	if last := said[len(said)-1]; !strings.HasPrefix(last, "retired images were not removed") {
-		t.Errorf("the last step is %q", last)
+	if len(said) == 0 || !strings.HasPrefix(said[0], "retired images were not removed") {
+		t.Errorf("the steps are %q", said)
 	}
 }
 
