@@ -110,9 +110,12 @@ func TestEveryRead(t *testing.T) {
 		Name: new("kept"), AddressType: new("INTERNAL")}}))
 	c.mu.Lock()
 	c.mu.groups.put("zones/"+zone, &computepb.InstanceGroup{Kind: new("compute#instanceGroup"), Name: new("servers"), Description: new("an empty group")})
+	for _, scope := range []string{"global", "regions/us-east4"} {
+		c.mu.templates.put(scope, &computepb.InstanceTemplate{Kind: new("compute#instanceTemplate"), Name: new("web"), Description: new("an empty template")})
+	}
 	c.mu.Unlock()
 	params := map[string]string{
-		"instanceGroup": "servers", "address": "kept", "project": project, "zone": zone, "region": "us-east4", "machineType": "c3-standard-4-lssd", "diskType": "local-ssd",
+		"instanceTemplate": "web", "instanceGroup": "servers", "address": "kept", "project": project, "zone": zone, "region": "us-east4", "machineType": "c3-standard-4-lssd", "diskType": "local-ssd",
 		"network": "default", "subnetwork": "default", "firewall": "f", "disk": "a", "instance": "a", "image": "debian-12-bookworm-v20260210", "family": "debian-12",
 	}
 	read := 0
