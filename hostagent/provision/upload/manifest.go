@@ -81,7 +81,8 @@ func readManifest(r io.Reader) (Manifest, []byte, error) {
 	if !ok || err != nil || size > maxManifest {
 		return nil, nil, fmt.Errorf("%w: it starts with %q", errManifest, header)
 	}
-	encoded := append(header, make([]byte, size)...)
+	encoded := make([]byte, headerSize+int(size))
+	copy(encoded, header)
 	if _, err := io.ReadFull(r, encoded[headerSize:]); err != nil {
 		return nil, nil, fmt.Errorf("read the manifest: %w", err)
 	}
