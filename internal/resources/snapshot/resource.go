@@ -258,7 +258,7 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 			},
 			"file": schema.StringAttribute{
 				Optional: true, Validators: []validator.String{stringvalidator.LengthAtLeast(1)},
-				MarkdownDescription: "Where to save it. Default: the cluster's `backup.destination`, where it [expires](../reference/backups.md#retention) with the scheduled backups.\n" +
+				MarkdownDescription: "Where to save it. Default: the cluster's `backup.destination`, where it [expires](https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/docs/reference/backups.md#retention) with the scheduled backups.\n" +
 					"  - A URL as in `backup.destination`: a server writes the file with its own credentials, and names it. Any other than the cluster's needs `location`, and no `api.token`.\n" +
 					"  - A path on the machine that runs Terraform: an existing file is replaced once the new one is complete, and " +
 					"the plan warns if that is the previous snapshot. To keep each, include the trigger values in the name: `\"before-${var.holdfast_version}.snap\"`.",
