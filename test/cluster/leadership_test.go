@@ -234,9 +234,9 @@ func TestLeaderBlockedInItsOwnWrite(t *testing.T) {
 			c.Side(leader).Slow(1200 * time.Millisecond)
 			c.keepsLeader(func() {
 				c.set(settings.ACL, "false")
-				c.SlowDisks(0)
 				time.Sleep(3 * time.Second)
 			})
+			c.SlowDisks(0) // the others are then clearly faster than the leader's write in progress
 		})
 	})
 	t.Run("only its disks hang", func(t *testing.T) {
