@@ -76,6 +76,12 @@ func (c *Cluster) rebuild(names ...string) {
 func (c *Cluster) rebuildAs(id string, names ...string) {
 	c.tb.Helper()
 	c.killAll(names...)
+	c.foundAnew(id, names...)
+}
+
+// foundAnew starts stopped servers without data, as a cluster with an ID.
+func (c *Cluster) foundAnew(id string, names ...string) {
+	c.tb.Helper()
 	c.id, c.dir = id, storeDir(c.tb)
 	var servers []node.Server
 	for _, name := range names {
@@ -96,8 +102,9 @@ func TestClientStaysWithItsCluster(t *testing.T) {
 	for name, lose := range map[string]func(*Cluster){
 		"the server is down": func(c *Cluster) { c.Kill("a") },
 		"the server has no data": func(c *Cluster) {
+			c.Kill("a")
 			c.Isolate("a", true) // the leader's call would stop the second cluster
-			c.rebuild("a")
+			c.foundAnew("5f1d3c52-0000-4000-8000-000000000002", "a")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
