@@ -76,11 +76,11 @@ func (c *Cluster) rebuild(names ...string) {
 func (c *Cluster) rebuildAs(id string, names ...string) {
 	c.tb.Helper()
 	c.killAll(names...)
-	c.foundAnew(id, names...)
+	c.startEmpty(id, names...)
 }
 
-// foundAnew starts stopped servers without data, as a cluster with an ID.
-func (c *Cluster) foundAnew(id string, names ...string) {
+// startEmpty starts stopped servers without data, as a cluster with an ID.
+func (c *Cluster) startEmpty(id string, names ...string) {
 	c.tb.Helper()
 	c.id, c.dir = id, storeDir(c.tb)
 	var servers []node.Server
@@ -104,7 +104,7 @@ func TestClientStaysWithItsCluster(t *testing.T) {
 		"the server has no data": func(c *Cluster) {
 			c.Kill("a")
 			c.Isolate("a", true) // the leader's call would stop the second cluster
-			c.foundAnew("5f1d3c52-0000-4000-8000-000000000002", "a")
+			c.startEmpty("5f1d3c52-0000-4000-8000-000000000002", "a")
 		},
 	} {
 		t.Run(name, func(t *testing.T) {

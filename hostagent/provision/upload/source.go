@@ -238,7 +238,7 @@ func modeOf(local, given fs.FileMode) fs.FileMode {
 			mode &= 0o700
 		}
 	}
-	if local.IsDir() { // whoever may read the files may enter it
+	if local.IsDir() { // a user who may read the files may enter it
 		return mode | 0o700 | (mode&0o044)>>2
 	}
 	return mode

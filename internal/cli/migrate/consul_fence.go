@@ -366,7 +366,7 @@ func (f Fleet) Uncover(ctx context.Context) (fence Fence, unchecked []string, er
 		}
 		reloadable := s.Err == nil && !s.reloaded
 		if reloadable && s.Leader {
-			reloadable, err = f.handOver(ctx, fence, s)
+			reloadable, err = f.transferLeadership(ctx, fence, s)
 			if err != nil {
 				return nil, nil, err
 			}
@@ -381,8 +381,8 @@ func (f Fleet) Uncover(ctx context.Context) (fence Fence, unchecked []string, er
 	return fence, unchecked, nil
 }
 
-// handOver makes another server the leader, and reports false if there is none.
-func (f Fleet) handOver(ctx context.Context, fence Fence, leader *FencedServer) (bool, error) {
+// transferLeadership makes another server the leader, and reports false if there is none.
+func (f Fleet) transferLeadership(ctx context.Context, fence Fence, leader *FencedServer) (bool, error) {
 	if !slices.ContainsFunc(fence, func(s FencedServer) bool { return s.reloaded }) {
 		return false, nil
 	}

@@ -17,7 +17,7 @@ import (
 	"sync"
 )
 
-// Every user of this machine and every web page can connect to a loopback port, and a cluster without ACLs serves whoever
+// Every user of this machine and every web page can connect to a loopback port, and a cluster without ACLs serves any client that
 // reaches it. The gate therefore passes on only the console's static files, and requests with the secret of the session.
 //
 // The secret travels in a header, which session.js adds to the console's requests. Another site cannot make a browser send

@@ -22,7 +22,7 @@ import (
 // seen it, and rewrite the node's reply before any rule sees that. The rest of the machine thus believes that the agent has
 // answered. A set for each port has the clients whose replies must be rewritten.
 //
-//	follow  forgets a client that starts anew, and rewrites the later packets of a carried connection
+//	follow  forgets a client that starts again, and rewrites the later packets of a carried connection
 //	admit   adds a client to the set, and rewrites its datagram or the first packet of its connection
 //	reply   restores the agent's address as the source
 //
@@ -141,7 +141,7 @@ func familiesOf(ip netip.Addr) []family {
 // A transport is TCP or UDP.
 type transport struct {
 	header string
-	// start matches the packets with which a client starts anew.
+	// start matches the packets with which a client starts again.
 	start string
 	// timeout is the silence after which a client is forgotten. The node's keep-alives refresh an idle connection.
 	timeout string

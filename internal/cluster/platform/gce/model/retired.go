@@ -10,8 +10,8 @@ import (
 )
 
 // An image whose resource is destroyed or replaced is retired: it gets a label that allows any later run to delete it. This
-// file decides when that is safe. It needs no record of the image's users, so it also protects the machines of other states,
-// other tools and older releases.
+// file decides when that is safe. It needs no record of the image's users, so it also protects the machines of other states
+// and other tools.
 
 // ImageUse is something that may need an image.
 type ImageUse struct {
