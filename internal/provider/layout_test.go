@@ -33,6 +33,7 @@ type layout struct {
 	issuer string // a public key
 	blocks []block
 	named  int // counts the names given to resources
+	tokens int // counts the replacements of the token, each of which has another secret
 }
 
 const (
@@ -54,7 +55,7 @@ var plainKeys = []string{"a/0", "a/1", "b/0", "b/1", "top"}
 func (l *layout) root() string      { return l.space + "/app/" }
 func (l *layout) secretKey() string { return l.space + "/password" }
 func (l *layout) tokenSecret() string {
-	return uuids.Derive(uuids.OID, []byte(l.space)).String()
+	return uuids.Derive(uuids.OID, fmt.Append(nil, l.space, "/", l.tokens)).String()
 }
 
 func (l *layout) newBlock(kind, object string) block {

@@ -113,11 +113,11 @@ variable "token" { ephemeral = true }`)
 		{"rename with removed", func() step { r.rename(r.anyOf()); return step{more: r.removed()} }},
 		{"rename with -target", func() step { r.rename(r.anyOf()); return r.targeted() }},
 		{"rename with import", r.imported},
-		{"taint", func() step { return r.after("taint") }},
-		{"state rm", func() step { return r.after("state", "rm") }},
-		{"-replace", func() step { return step{flags: []string{"-replace=" + r.blocks[r.anyOf()].address()}} }},
+		{"taint", func() step { return r.after("taint", r.toReplace()) }},
+		{"state rm", func() step { return r.after("state", "rm", r.blocks[r.anyOf()].address()) }},
+		{"-replace", func() step { return step{flags: []string{"-replace=" + r.toReplace()}} }},
 		{"-replace with create_before_destroy", func() step {
-			address := r.blocks[r.anyOf()].address()
+			address := r.toReplace()
 			return step{createFirst: address, flags: []string{"-replace=" + address}}
 		}},
 		{"a secret below a prefix", r.secretBelowPrefix},
@@ -231,11 +231,20 @@ func (r *refactoring) imported() step {
 	return step{refused: true, more: fmt.Sprintf("import {\n  to = %s\n  id = %q\n}\n", to.address(), id)}
 }
 
-// after runs a command that changes the state of a random resource.
+// toReplace returns the address of a random resource. A token gets a new secret, because its replacement revokes the current one.
+func (r *refactoring) toReplace() string {
+	b := r.blocks[r.anyOf()]
+	if b.kind == tokenType {
+		r.tokens++
+		r.env = append(r.env, "TF_VAR_token="+r.tokenSecret())
+	}
+	return b.address()
+}
+
+// after runs a command that changes the state.
 func (r *refactoring) after(command ...string) step {
-	address := r.blocks[r.anyOf()].address()
-	r.t.Log(command, address)
-	cmd, out := r.command(append(command, address)...)
+	r.t.Log(command)
+	cmd, out := r.command(command...)
 	if err := <-r.start(cmd); err != nil {
 		r.t.Fatal(err, out)
 	}
