@@ -26,12 +26,7 @@ func (p Plan) Apply(ctx context.Context, limit time.Duration) (Result, error) {
 	if err := nft(ctx, p.ruleset()); err != nil {
 		return Result{}, err
 	}
-	return drain(ctx, limit, func(s socket) Protocol {
-		if sources.Contains(s.remote.Addr()) {
-			return ""
-		}
-		return p.protocolAt(s.local)
-	})
+	return drain(ctx, limit, func(s socket) bool { return !sources.Contains(s.remote.Addr()) && p.protocolAt(s.local) != "" })
 }
 
 // answerTime is how long Undo keeps the table for the node's answers to the last DNS queries.
@@ -50,12 +45,11 @@ func (p Plan) Undo(ctx context.Context, limit time.Duration) (Result, error) {
 	if err != nil {
 		return Result{}, err
 	}
-	redirected := map[connection]Protocol{}
+	redirected := map[connection]bool{}
 	for _, f := range flows {
-		c, protocol := p.redirected(f)
-		redirected[c] = protocol
+		redirected[p.redirected(f)] = true
 	}
-	result, err := drain(ctx, limit, func(s socket) Protocol { return redirected[connection{s.local, s.remote}] })
+	result, err := drain(ctx, limit, func(s socket) bool { return redirected[connection{s.local, s.remote}] })
 	if err != nil || len(result.Remaining) > 0 {
 		return result, err
 	}

@@ -12,43 +12,51 @@ import (
 )
 
 // A client repeats a read that loses a reused connection, but never a write. The server's end of a connection is therefore closed
-// only while no write can be in flight, as far as the times of its last packets tell.
+// only while no write can be in flight, as far as the times of its last packets tell. The safest moment is the middle of one of the
+// client's pauses. Early in a silence, a write may still be unanswered, because TLS and HTTP/2 also send data that is not its
+// response. At the end, the next write may already be on its way.
 const (
-	// idleAfter is the silence after a response from which that response counts as complete.
-	idleAfter = 30 * time.Millisecond
-	// idleAfterTLS is longer, because TLS and HTTP/2 also send data that is not a response.
-	idleAfterTLS = 300 * time.Millisecond
+	// shortestPause is the least silence after a response from which that response counts as complete.
+	shortestPause = 30 * time.Millisecond
+	// idleAfter is the silence from which a client counts as idle, and the time for which the pauses of the others are measured.
+	// It lies between the usual intervals of timers.
+	idleAfter = 1500 * time.Millisecond
 	// blockedAfter is the silence from which a request counts as a blocking query. Consul holds a write for up to 7 s during an
 	// election.
 	blockedAfter = 8 * time.Second
-	// lastResortAfter is when the connections that remain are closed after shorter silences: idleAfter also with TLS, and
-	// blockedAtLast. Otherwise a busy client would have to be restarted. One that only writes has been idle by then.
+	// lastResortAfter is when the connections that remain are closed after shorter silences: shortestPause and blockedAtLast.
+	// Otherwise a client that no longer pauses as it did would have to be restarted.
 	lastResortAfter = 10 * time.Second
 	blockedAtLast   = time.Second
-	// pollInterval is well below idleAfter, to find short pauses.
+	// pollInterval is well below shortestPause, to find short pauses.
 	pollInterval = 10 * time.Millisecond
 )
 
+// A history is what the drain has learned before it decides about a connection.
+type history struct {
+	// longestPause is the connection's longest silence after a response. It is zero until the pauses have been measured.
+	longestPause time.Duration
+	lastResort   bool
+}
+
 // mayClose decides about the server's end of a connection. Go's client does not repeat the first request of a connection, so one
 // that waits for its first response is closed only as a last resort.
-func mayClose(s socket, protocol Protocol, lastResort bool) bool {
-	silence := min(s.sinceSent, s.sinceReceived)
-	idle, blocked := idleAfter, blockedAfter
-	if lastResort {
-		blocked = blockedAtLast
-	} else if protocol == HTTPS {
-		idle = idleAfterTLS
-	}
+func mayClose(s socket, h history) bool {
+	silence := s.silence()
 	switch {
 	case s.queued > 0:
 		return false
 	case s.sent == 0:
-		return silence > blockedAtLast && (s.received == 0 || lastResort)
+		return silence > blockedAtLast && (s.received == 0 || h.lastResort)
 	case s.respondedLast():
-		return silence >= idle
+		midway := h.longestPause/2 <= silence && silence <= h.longestPause*3/4
+		return silence >= idleAfter || silence >= shortestPause && (midway || h.lastResort)
 	}
-	return silence > blocked
+	return silence > blockedAfter || h.lastResort && silence > blockedAtLast
 }
+
+// silence returns the time since the last data in either direction.
+func (s socket) silence() time.Duration { return min(s.sinceSent, s.sinceReceived) }
 
 // respondedLast reports whether the last data went to the client. If both directions had data in one clock tick, a later
 // acknowledgment proves it, because a request would have included that acknowledgment.
@@ -72,24 +80,31 @@ type Connection struct {
 	Process Process `json:"process,omitzero"`
 }
 
-// drain closes the server's ends that protocolOf selects, until none is left or the limit has passed. protocolOf returns the
-// empty string for other sockets.
-func drain(ctx context.Context, limit time.Duration, protocolOf func(socket) Protocol) (Result, error) {
+// drain closes the selected ends of a server's connections, until none is left or the limit has passed.
+func drain(ctx context.Context, limit time.Duration, selected func(socket) bool) (Result, error) {
 	result := Result{Remaining: []Connection{}}
+	longestPauses := map[socketID]time.Duration{}
 	start := time.Now()
 	for {
 		all, err := listSockets()
 		if err != nil {
 			return result, err
 		}
-		open := slices.DeleteFunc(slices.Clone(all), func(s socket) bool { return s.listening || protocolOf(s) == "" })
+		open := slices.DeleteFunc(slices.Clone(all), func(s socket) bool { return s.listening || !selected(s) })
 		elapsed := time.Since(start)
 		if len(open) == 0 || elapsed >= limit || result.CannotClose {
 			result.Remaining = describe(open, all)
 			return result, nil
 		}
 		for _, s := range open {
-			may := func(now socket) bool { return mayClose(now, protocolOf(s), elapsed > min(lastResortAfter, limit/2)) }
+			if s.respondedLast() {
+				longestPauses[s.id] = max(longestPauses[s.id], s.silence())
+			}
+			h := history{lastResort: elapsed > min(lastResortAfter, limit/2)}
+			if elapsed >= idleAfter {
+				h.longestPause = longestPauses[s.id]
+			}
+			may := func(now socket) bool { return mayClose(now, h) }
 			if !may(s) {
 				continue
 			}

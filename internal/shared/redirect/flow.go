@@ -19,8 +19,8 @@ type flow struct {
 // A connection is the server's end of one.
 type connection struct{ local, remote netip.AddrPort }
 
-// redirected returns the node's end of a flow, if the table has sent it there, and its protocol. Otherwise that is empty.
-func (p Plan) redirected(f flow) (connection, Protocol) {
+// redirected returns the node's end of a flow, if the table has sent it there. Otherwise the connection is zero.
+func (p Plan) redirected(f flow) connection {
 	for _, r := range p.Routes {
 		switch {
 		case coversPort(r.Agent, f.server): // it is carried, unless it is older than the table
@@ -28,12 +28,12 @@ func (p Plan) redirected(f flow) (connection, Protocol) {
 			if ip.IsUnspecified() {
 				ip = f.server.Addr()
 			}
-			return connection{netip.AddrPortFrom(ip, r.Node.Port()), f.client}, r.Protocol
+			return connection{netip.AddrPortFrom(ip, r.Node.Port()), f.client}
 		case coversPort(r.Agent, f.to):
-			return connection{f.server, f.client}, r.Protocol
+			return connection{f.server, f.client}
 		}
 	}
-	return connection{}, ""
+	return connection{}
 }
 
 // Tracks reports whether the kernel is known to track connections already. Otherwise Apply turns that on, for all traffic of

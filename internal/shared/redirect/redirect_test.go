@@ -56,28 +56,34 @@ func TestMayClose(t *testing.T) {
 	unread.queued = 1
 	unanswered.sent = 0
 	unused.sent, unused.received = 0, 0
+	unmeasured, lastResort := history{}, history{lastResort: true}
+	pausing := history{longestPause: 260 * time.Millisecond}
 	for name, tc := range map[string]struct {
-		socket           socket
-		protocol         Protocol
-		lastResort, want bool
+		socket  socket
+		history history
+		want    bool
 	}{
-		"a response is being sent":        {ago(4, 8, 4), HTTP, true, false},
-		"idle":                            {ago(40, 44, 40), HTTP, false, true},
-		"too briefly idle for TLS":        {ago(40, 44, 40), HTTPS, false, false},
-		"a write may be in flight":        {ago(900, 500, 500), HTTP, true, false},
-		"a request in the same tick":      {ago(500, 500, 500), HTTP, true, false},
-		"a response in the same tick":     {ago(60, 60, 20), HTTP, false, true},
-		"a busy client with TLS":          {ago(40, 44, 40), HTTPS, true, true},
-		"a write during an election":      {ago(7100, 7000, 7000), HTTP, false, false},
-		"a blocking query":                {ago(9000, 9000, 9000), HTTP, false, true},
-		"a short one, as last resort":     {ago(1500, 1500, 1500), HTTP, true, true},
-		"queued data":                     {unread, HTTP, true, false},
-		"a first request":                 {unanswered, HTTP, false, false},
-		"a first request, as last resort": {unanswered, HTTP, true, true},
-		"never used":                      {unused, HTTP, false, true},
-		"in its handshake":                {socket{}, HTTP, true, false},
+		"a response is being sent":        {ago(4, 8, 4), lastResort, false},
+		"idle":                            {ago(1600, 1604, 1600), unmeasured, true},
+		"a pause of unknown length":       {ago(1000, 1004, 1000), unmeasured, false},
+		"early in a pause":                {ago(40, 44, 40), pausing, false},
+		"in the middle of a pause":        {ago(140, 144, 140), pausing, true},
+		"at the end of a pause":           {ago(252, 256, 252), pausing, false},
+		"in the middle of a brief pause":  {ago(20, 24, 20), history{longestPause: 36 * time.Millisecond}, false},
+		"early, as last resort":           {ago(40, 44, 40), lastResort, true},
+		"a write may be in flight":        {ago(900, 500, 500), lastResort, false},
+		"a request in the same tick":      {ago(140, 140, 140), pausing, false},
+		"a response in the same tick":     {ago(140, 140, 100), pausing, true},
+		"a write during an election":      {ago(7100, 7000, 7000), pausing, false},
+		"a blocking query":                {ago(9000, 9000, 9000), unmeasured, true},
+		"a short one, as last resort":     {ago(1500, 1500, 1500), lastResort, true},
+		"queued data":                     {unread, lastResort, false},
+		"a first request":                 {unanswered, unmeasured, false},
+		"a first request, as last resort": {unanswered, lastResort, true},
+		"never used":                      {unused, unmeasured, true},
+		"in its handshake":                {socket{}, lastResort, false},
 	} {
-		if got := mayClose(tc.socket, tc.protocol, tc.lastResort); got != tc.want {
+		if got := mayClose(tc.socket, tc.history); got != tc.want {
 			t.Errorf("%s: got %t", name, got)
 		}
 	}
@@ -85,18 +91,15 @@ func TestMayClose(t *testing.T) {
 
 func TestRedirected(t *testing.T) {
 	plan := Plan{Routes: []Route{{HTTP, at("127.0.0.1:8500"), at("10.0.0.1:18500")}, {DNS, at("0.0.0.0:8600"), at("0.0.0.0:18600")}}}
-	for name, tc := range map[string]struct {
-		to, server, want string
-		protocol         Protocol
-	}{
-		"translated":             {"127.0.0.1:8500", "10.0.0.1:18500", "10.0.0.1:18500", HTTP},
-		"forwarded and carried":  {"127.0.0.1:80", "127.0.0.1:8500", "10.0.0.1:18500", HTTP},
-		"carried on any address": {"10.0.0.1:53", "10.0.0.1:8600", "10.0.0.1:18600", DNS},
-		"direct":                 {"10.0.0.1:18500", "10.0.0.1:18500", "invalid AddrPort", ""},
+	for name, tc := range map[string]struct{ to, server, want string }{
+		"translated":             {"127.0.0.1:8500", "10.0.0.1:18500", "10.0.0.1:18500"},
+		"forwarded and carried":  {"127.0.0.1:80", "127.0.0.1:8500", "10.0.0.1:18500"},
+		"carried on any address": {"10.0.0.1:53", "10.0.0.1:8600", "10.0.0.1:18600"},
+		"direct":                 {"10.0.0.1:18500", "10.0.0.1:18500", "invalid AddrPort"},
 	} {
-		c, protocol := plan.redirected(flow{to: at(tc.to), server: at(tc.server)})
-		if c.local.String() != tc.want || protocol != tc.protocol {
-			t.Errorf("%s: got %s at %s", name, protocol, c.local)
+		c := plan.redirected(flow{to: at(tc.to), server: at(tc.server)})
+		if c.local.String() != tc.want {
+			t.Errorf("%s: got %s", name, c.local)
 		}
 	}
 }
