@@ -21,13 +21,10 @@ bench: build deps ## run a benchmark (BENCH=throughput, stall, iap, discovery, p
 	@$(or $(bench.$(BENCH)),$(error $(BENCH) is not a benchmark: see make help)) $(BENCH_ARGS)
 
 FIGURES := $(BIN)/figures
-# The part costs compares with the release that test/figures/costs.go names, if this clone has its commit.
-FIGURES_BASELINE := $(shell git cat-file -e cca7420e 2>/dev/null && echo $(BIN)/released/cca7420e)
 
 # Without Git's stamp, the binary stays the same when results are written or committed, so that make figures can resume.
 .PHONY: figures
-figures: deps $(FIGURES_BASELINE) ## as root, on an idle machine: measure this build and write the figures of the manual (PARTS=stall,regions; FORCE=1; SMOKE=1)
+figures: deps ## as root, on an idle machine: measure this build and write the figures of the manual (PARTS=stall,regions; FORCE=1; SMOKE=1)
 	@$(GO) build -buildvcs=false -ldflags '$(LDFLAGS)' -o $(FIGURES)/ ./cmd/holdfast ./test/figures ./test/snapshots ./test/overload
 	@cd test/bench && $(GO) build -buildvcs=false -ldflags '-s -w' -tags peers -o $(FIGURES)/ . ./discovery ./peaks ./etcdpeer
-	@$(if $(FIGURES_BASELINE),ln -sf $(FIGURES_BASELINE) $(FIGURES)/baseline)
 	@$(FIGURES)/figures -bin $(FIGURES) -parts '$(PARTS)' $(if $(FORCE),-force) $(if $(SMOKE),-smoke $(FIGURES)/smoke)

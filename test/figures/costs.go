@@ -8,11 +8,7 @@ import (
 	"time"
 )
 
-// The part costs, from test/bench/discovery. It compares what a fleet, an idle cluster and a write cost with the release
-// that make figures chooses, or with Consul.
-
-// baselineName is that release. Its binary reports only a development version.
-const baselineName = "0.5.0"
+// The part costs, from test/bench/discovery. It measures what a fleet and an idle cluster cost.
 
 var costRestartRows = discoveryTable{
 	{"keywatch/restart", "time to the last watcher", "All servers restart with 0.25 CPUs each under 1,000 simulated nodes: time until all have a later change", millis, false},
@@ -36,12 +32,6 @@ var costIdleRows = discoveryTable{
 	{"idle/cluster", "servers: wake-ups per second", "The same: wake-ups per second", plain, false},
 }
 
-var costKeyRows = discoveryTable{
-	{"keys/put", "CPU per request", "CPU time of the servers per write", millis, false},
-	{"keys/visible", "median time until it is visible", "Time until a follower's watch has a write", millis, false},
-	{"keys/failover", "time to the first write", "Time until a write after the leader is killed", millis, false},
-}
-
 // costTables are the steps of the part.
 type costTables []struct {
 	step  string
@@ -54,9 +44,8 @@ type costTables []struct {
 // A cluster yields only one restart and one figure for a waiting fleet, and three clusters would triple the time.
 var costs = costTables{
 	{"restart", costRestartRows, noRival, 1, 80 * time.Second},
-	{"fleet", costFleetRows, baselineRival, 1, time.Minute},
+	{"fleet", costFleetRows, noRival, 1, time.Minute},
 	{"idle", costIdleRows, consulRival, minRuns, 3 * time.Minute},
-	{"keys", costKeyRows, baselineRival, minRuns, 130 * time.Second},
 }
 
 func (tables costTables) steps() (steps []step) {
@@ -64,7 +53,7 @@ func (tables costTables) steps() (steps []step) {
 		steps = append(steps, step{
 			name: t.step, program: discoveryProgram, runsFlag: "-runs", runs: t.runs, takes: t.takes,
 			args: t.rows.argsWith(t.other), smokeArgs: discoverySmoke,
-			isSingle: t.runs == 1, hasBaseline: t.other == baselineRival, countsTraffic: true, reportsFailures: true,
+			isSingle: t.runs == 1, countsTraffic: true, reportsFailures: true,
 			parse: func(output []byte) ([]run, error) { return t.rows.parseWith(t.other, output) },
 		})
 	}
@@ -78,15 +67,11 @@ func (tables costTables) render(rec record) string {
 		if len(runs) == 0 {
 			continue
 		}
-		peerName := runs[0].Peer
-		if t.other == baselineRival {
-			peerName = baselineName
-		}
 		for _, row := range t.rows {
 			ours, theirs := seriesOf(runs, row.name(), holdfast), seriesOf(runs, row.name(), peer)
 			peerCell := theirs.cell(row.unit)
 			if len(theirs.values) > 0 {
-				peerCell = peerName + ": " + peerCell
+				peerCell = runs[0].Peer + ": " + peerCell
 			}
 			ratio := ours.overUnpaired(theirs).cell(times)
 			lines = append(lines, []string{"`" + row.workload + "`", row.title, ours.cell(row.unit), peerCell, ratio, fmt.Sprint(len(runs))})

@@ -64,16 +64,15 @@ const discoverySmoke = "-size 100 -duration 100ms -limit 1s"
 type rival string
 
 const (
-	noRival       rival = ""
-	consulRival   rival = "consul"
-	baselineRival rival = "baseline"
+	noRival     rival = ""
+	consulRival rival = "consul"
 )
 
 // args selects the workloads of the rows, for Holdfast and Consul.
 func (rows discoveryTable) args() string { return rows.argsWith(consulRival) }
 
 func (rows discoveryTable) argsWith(other rival) string {
-	systems := map[rival]string{noRival: "-systems holdfast ", consulRival: "-systems holdfast,consul "}[other] // -baseline selects both
+	systems := map[rival]string{noRival: "-systems holdfast ", consulRival: "-systems holdfast,consul "}[other]
 	var workloads []string
 	for _, row := range rows {
 		workloads = append(workloads, row.workload)
@@ -94,8 +93,8 @@ func (rows discoveryTable) parseWith(other rival, output []byte) (runs []run, er
 		Workloads []struct {
 			Name string
 			Rows []struct {
-				Name                       string
-				Holdfast, Consul, Baseline struct{ Runs []float64 }
+				Name             string
+				Holdfast, Consul struct{ Runs []float64 }
 			}
 			Problems map[string]struct{ Errors, Elections int }
 		}
@@ -116,7 +115,7 @@ func (rows discoveryTable) parseWith(other rival, output []byte) (runs []run, er
 			if i < 0 {
 				continue
 			}
-			theirs := map[rival][]float64{consulRival: row.Consul.Runs, baselineRival: row.Baseline.Runs}[other]
+			theirs := row.Consul.Runs
 			for n, value := range row.Holdfast.Runs {
 				if n == len(runs) {
 					runs = append(runs, run{Peer: strings.Replace(report.Versions[string(other)], " v", " ", 1)})

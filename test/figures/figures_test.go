@@ -207,23 +207,23 @@ func TestLoopbackLimitIsTheMinimalProgram(t *testing.T) {
 }
 
 func TestCostsNameTheirPeers(t *testing.T) {
-	const output = `{"versions": {"consul": "Consul v1.21.4", "baseline": "holdfast 0.5.0-dev"}, "workloads": [
+	const output = `{"versions": {"consul": "Consul v1.21.4"}, "workloads": [
 		{"name": "keywatch/restart", "rows": [{"name": "elections", "holdfast": {"runs": [1]}}]},
-		{"name": "keywatch/change", "rows": [{"name": "server CPU while they wait", "holdfast": {"runs": [100]}, "baseline": {"runs": [200]}}]},
+		{"name": "keywatch/change", "rows": [{"name": "server CPU while they wait", "holdfast": {"runs": [100]}}]},
 		{"name": "idle/cluster", "rows": [{"name": "servers: CPU", "holdfast": {"runs": [20]}, "consul": {"runs": [25]}}]}]}`
 	var rec record
 	for _, st := range costs.steps() {
 		runs, err := st.parse([]byte(output))
-		if missing := st.name == "keys"; errors.Is(err, errNoResult) != missing {
+		if err != nil {
 			t.Errorf("%s: %v", st.name, err)
 		}
-		if st.hasBaseline == strings.Contains(st.args, "-systems") {
-			t.Errorf("%s: the benchmark needs either -baseline or -systems, and gets %q", st.name, st.args)
+		if !strings.Contains(st.args, "-systems") {
+			t.Errorf("%s: the benchmark needs -systems, and gets %q", st.name, st.args)
 		}
 		rec.add(st.name, runs, nil)
 	}
 	page := costs.render(rec)
-	for _, want := range []string{"elections | 1 | – | – | 1 |", "| 100 ms | 0.5.0: 200 ms | 0.5× | 1 |", "| 20 ms | Consul 1.21.4: 25 ms | 0.8× | 1 |"} {
+	for _, want := range []string{"elections | 1 | – | – | 1 |", "| 100 ms | – | – | 1 |", "| 20 ms | Consul 1.21.4: 25 ms | 0.8× | 1 |"} {
 		if !strings.Contains(page, want) {
 			t.Errorf("want %q in\n%s", want, page)
 		}

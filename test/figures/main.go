@@ -63,7 +63,7 @@ func execute(ctx context.Context) error {
 	if s.bin, err = filepath.Abs(*bin); err != nil {
 		return err
 	}
-	if err := checkNeeds(selected, s.bin); err != nil {
+	if err := checkNeeds(selected); err != nil {
 		return err
 	}
 	if s.origin, err = currentOrigin(ctx, s.bin); err != nil {

@@ -36,8 +36,6 @@ type step struct {
 	isCheck bool
 	// isSingle is set if the benchmark takes too long for a median. It runs once, and its table says so.
 	isSingle bool
-	// hasBaseline is set if the peer is an earlier release.
-	hasBaseline bool
 	// reportsFailures is set if the benchmark exits with 1 after errors that its output describes.
 	reportsFailures bool
 	parse           func(output []byte) ([]run, error)
@@ -47,8 +45,6 @@ const (
 	benchProgram     = "bench"
 	discoveryProgram = "discovery"
 	peaksProgram     = "peaks"
-	// baselineProgram is the holdfast of an earlier release.
-	baselineProgram = "baseline"
 )
 
 // parts returns all parts, the most important first.

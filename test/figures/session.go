@@ -109,9 +109,6 @@ func (s *session) invoke(ctx context.Context, st step, runs int) ([]run, error) 
 	if st.program == benchProgram {
 		args = append(args, "-peers", "-etcd", filepath.Join(s.bin, "etcdpeer"))
 	}
-	if st.hasBaseline {
-		args = append(args, "-baseline", filepath.Join(s.bin, baselineProgram))
-	}
 	if st.runsFlag != "" {
 		args = append(args, st.runsFlag, fmt.Sprint(runs))
 	}
@@ -165,15 +162,12 @@ func awaitIdle(ctx context.Context) error {
 }
 
 // checkNeeds fails before anything is measured if a part could not run.
-func checkNeeds(selected []part, bin string) error {
+func checkNeeds(selected []part) error {
 	for _, p := range selected {
 		for _, st := range p.steps {
 			needsRoot := st.program == benchProgram || st.program == peaksProgram || st.countsTraffic
 			if needsRoot && os.Geteuid() != 0 {
 				return fmt.Errorf("the part %s needs root, for its disks, networks or CPU quotas: use sudo, or select other parts with PARTS", p.name)
-			}
-			if _, err := os.Stat(filepath.Join(bin, baselineProgram)); st.hasBaseline && err != nil {
-				return fmt.Errorf("the part %s needs an earlier release: %w: run make figures in a clone with the full history, or select other parts with PARTS", p.name, err)
 			}
 			needsConsul := st.program == discoveryProgram || st.program == peaksProgram
 			_, err := exec.LookPath("consul")
