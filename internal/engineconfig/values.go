@@ -78,6 +78,7 @@ func (s *Source) DefaultFailover(value string) {
 	s.record("")
 	s.File.WALFailover = value
 	s.record(api.VariableSource + FailoverVariable)
+	s.sources["wal_failover.mode"] = api.VariableSource + FailoverVariable // also if it states the default
 }
 
 // Running returns the report of an engine that runs with s.File. Call it before File.Config, which resolves templates.
