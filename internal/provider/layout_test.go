@@ -33,7 +33,8 @@ type layout struct {
 	issuer string // a public key
 	blocks []block
 	named  int // counts the names given to resources
-	tokens int // counts the replacements of the token, each of which has another secret
+	// secrets has every secret that the token has had.
+	secrets []string
 }
 
 const (
@@ -54,8 +55,11 @@ var plainKeys = []string{"a/0", "a/1", "b/0", "b/1", "top"}
 
 func (l *layout) root() string      { return l.space + "/app/" }
 func (l *layout) secretKey() string { return l.space + "/password" }
-func (l *layout) tokenSecret() string {
-	return uuids.Derive(uuids.OID, fmt.Append(nil, l.space, "/", l.tokens)).String()
+
+// renewSecret gives the token another secret, and returns it.
+func (l *layout) renewSecret() string {
+	l.secrets = append(l.secrets, uuids.Derive(uuids.OID, fmt.Append(nil, l.space, "/", len(l.secrets))).String())
+	return l.secrets[len(l.secrets)-1]
 }
 
 func (l *layout) newBlock(kind, object string) block {

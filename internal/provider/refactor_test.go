@@ -56,7 +56,7 @@ func TestAccRefactor(t *testing.T) {
 			r := refactoring{workdir: newWorkdir(&own), admin: admin}
 			r.layout = layout{random: rand.New(rand.NewPCG(seed, 0)), space: fmt.Sprint("seed", seed), routes: routes,
 				link: []string{".id", ".name"}[seed%2], issuer: testca.NewIssuer(t).PublicKey()}
-			r.env = append(r.env, "HOLDFAST_HTTP_TOKEN="+token.SecretID, "TF_VAR_password="+secretMarker, "TF_VAR_token="+r.tokenSecret())
+			r.env = append(r.env, "HOLDFAST_HTTP_TOKEN="+token.SecretID, "TF_VAR_password="+secretMarker, "TF_VAR_token="+r.renewSecret())
 			r.runAll()
 		})
 	}
@@ -152,7 +152,7 @@ func (r *refactoring) applyStep(s step) {
 func (r *refactoring) terraform(code int, args ...string) string {
 	r.t.Helper()
 	out := r.must(code, args...)
-	for _, secret := range []string{secretMarker, r.tokenSecret()} {
+	for _, secret := range append([]string{secretMarker}, r.secrets...) {
 		if err := seenIn(r.dir, secret); err != nil || strings.Contains(out, secret) {
 			r.t.Fatalf("rule 2: terraform %s reveals a secret: %v\n%s", strings.Join(args, " "), err, out)
 		}
@@ -167,7 +167,7 @@ func (r *refactoring) requireSameObjects() {
 	}
 }
 
-func (r *refactoring) observe() []string { return objectsIn(r.t, r.admin, r.space, r.tokenSecret()) }
+func (r *refactoring) observe() []string { return objectsIn(r.t, r.admin, r.space, r.secrets...) }
 
 // anyOf returns the index of a random block of one of the types, or of any type.
 func (r *refactoring) anyOf(kinds ...string) int {
@@ -235,8 +235,7 @@ func (r *refactoring) imported() step {
 func (r *refactoring) toReplace() string {
 	b := r.blocks[r.anyOf()]
 	if b.kind == tokenType {
-		r.tokens++
-		r.env = append(r.env, "TF_VAR_token="+r.tokenSecret())
+		r.env = append(r.env, "TF_VAR_token="+r.renewSecret())
 	}
 	return b.address()
 }
@@ -276,7 +275,7 @@ func (r *refactoring) secretBelowPrefix() step {
 }
 
 // objectsIn describes the keys below a name and the ACL objects of that name, without their IDs and indexes.
-func objectsIn(t *testing.T, c *api.Client, name, tokenSecret string) (all []string) {
+func objectsIn(t *testing.T, c *api.Client, name string, tokenSecrets ...string) (all []string) {
 	t.Helper()
 	ctx := t.Context()
 	found := func(err error) bool {
@@ -303,8 +302,13 @@ func objectsIn(t *testing.T, c *api.Client, name, tokenSecret string) (all []str
 	if role, err := c.ACLRoleByName(ctx, name); found(err) {
 		all = append(all, fmt.Sprint("role ", names(role.Policies)))
 	}
-	if token, err := c.ACLTokenBySecret(ctx, tokenSecret); found(err) {
-		all = append(all, fmt.Sprint("token ", token.Description, names(token.Policies), names(token.Roles)))
+	for i, secret := range tokenSecrets {
+		if token, err := c.ACLTokenBySecret(ctx, secret); found(err) {
+			if i < len(tokenSecrets)-1 {
+				t.Errorf("secret %d of %d still works", i+1, len(tokenSecrets))
+			}
+			all = append(all, fmt.Sprint("token ", token.Description, names(token.Policies), names(token.Roles)))
+		}
 	}
 	if method, err := c.ACLAuthMethod(ctx, name); found(err) {
 		all = append(all, "auth method "+method.Name)
