@@ -103,6 +103,9 @@ func serve(t *testing.T, name, address string) *server {
 		if r.Method == http.MethodPut {
 			s.writes.Add(1)
 		}
+		if r.URL.Query().Has("early") { // as when HTTP/2 acknowledges a body
+			_ = http.NewResponseController(w).Flush()
+		}
 		if wait, err := time.ParseDuration(r.URL.Query().Get("wait")); err == nil {
 			s.waiting.Add(1)
 			defer s.waiting.Add(-1)

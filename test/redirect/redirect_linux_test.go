@@ -63,11 +63,13 @@ func TestNoRequestFails(t *testing.T) {
 		pause time.Duration
 	}{
 		// A response in the clock tick of its request looks like a request in flight, so this writer must pause for over a second.
-		{"", 1500 * time.Millisecond},
+		{"", 1200 * time.Millisecond},
 		// The longest tick of Linux is 10 ms.
 		{"?wait=15ms", 250 * time.Millisecond},
 		{"?wait=150ms", 250 * time.Millisecond},
 		{"?wait=400ms", 250 * time.Millisecond},
+		// Only the lengths of its silences tell this writer's pauses from its writes.
+		{"?wait=100ms&early", 800 * time.Millisecond},
 	}
 	var servedBy [len(writers)]atomic.Value
 	for i, writer := range writers {

@@ -25,7 +25,7 @@ const (
 	// election.
 	blockedAfter = 8 * time.Second
 	// lastResortAfter is when the connections that remain are closed after shorter silences: shortestPause and blockedAtLast.
-	// Otherwise a client that no longer pauses as it did would have to be restarted.
+	// Otherwise a client with brief or irregular pauses would have to be restarted.
 	lastResortAfter = 10 * time.Second
 	blockedAtLast   = time.Second
 	// pollInterval is well below shortestPause, to find short pauses.
@@ -34,9 +34,9 @@ const (
 
 // A history is what the drain has learned before it decides about a connection.
 type history struct {
-	// longestPause is the connection's longest silence after a response. It is zero until the pauses have been measured.
-	longestPause time.Duration
-	lastResort   bool
+	// usualPause is zero until the connection's pauses have been measured.
+	usualPause time.Duration
+	lastResort bool
 }
 
 // mayClose decides about the server's end of a connection. Go's client does not repeat the first request of a connection, so one
@@ -49,7 +49,7 @@ func mayClose(s socket, h history) bool {
 	case s.sent == 0:
 		return silence > blockedAtLast && (s.received == 0 || h.lastResort)
 	case s.respondedLast():
-		midway := h.longestPause/2 <= silence && silence <= h.longestPause*3/4
+		midway := h.usualPause/2 <= silence && silence <= h.usualPause*3/4
 		return silence >= idleAfter || silence >= shortestPause && (midway || h.lastResort)
 	}
 	return silence > blockedAfter || h.lastResort && silence > blockedAtLast
@@ -83,7 +83,7 @@ type Connection struct {
 // drain closes the selected ends of a server's connections, until none is left or the limit has passed.
 func drain(ctx context.Context, limit time.Duration, selected func(socket) bool) (Result, error) {
 	result := Result{Remaining: []Connection{}}
-	longestPauses := map[socketID]time.Duration{}
+	observed := map[socketID]pauses{}
 	start := time.Now()
 	for {
 		all, err := listSockets()
@@ -97,12 +97,10 @@ func drain(ctx context.Context, limit time.Duration, selected func(socket) bool)
 			return result, nil
 		}
 		for _, s := range open {
-			if s.respondedLast() {
-				longestPauses[s.id] = max(longestPauses[s.id], s.silence())
-			}
+			observed[s.id] = observed[s.id].with(s)
 			h := history{lastResort: elapsed > min(lastResortAfter, limit/2)}
 			if elapsed >= idleAfter {
-				h.longestPause = longestPauses[s.id]
+				h.usualPause = observed[s.id].usual()
 			}
 			may := func(now socket) bool { return mayClose(now, h) }
 			if !may(s) {

@@ -8,6 +8,7 @@ import (
 	"net/netip"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -57,7 +58,7 @@ func TestMayClose(t *testing.T) {
 	unanswered.sent = 0
 	unused.sent, unused.received = 0, 0
 	unmeasured, lastResort := history{}, history{lastResort: true}
-	pausing := history{longestPause: 260 * time.Millisecond}
+	pausing := history{usualPause: 260 * time.Millisecond}
 	for name, tc := range map[string]struct {
 		socket  socket
 		history history
@@ -69,7 +70,7 @@ func TestMayClose(t *testing.T) {
 		"early in a pause":                {ago(40, 44, 40), pausing, false},
 		"in the middle of a pause":        {ago(140, 144, 140), pausing, true},
 		"at the end of a pause":           {ago(252, 256, 252), pausing, false},
-		"in the middle of a brief pause":  {ago(20, 24, 20), history{longestPause: 36 * time.Millisecond}, false},
+		"in the middle of a brief pause":  {ago(20, 24, 20), history{usualPause: 36 * time.Millisecond}, false},
 		"early, as last resort":           {ago(40, 44, 40), lastResort, true},
 		"a write may be in flight":        {ago(900, 500, 500), lastResort, false},
 		"a request in the same tick":      {ago(140, 140, 140), pausing, false},
@@ -85,6 +86,34 @@ func TestMayClose(t *testing.T) {
 	} {
 		if got := mayClose(tc.socket, tc.history); got != tc.want {
 			t.Errorf("%s: got %t", name, got)
+		}
+	}
+}
+
+func TestUsualPause(t *testing.T) {
+	const request = -1 // a look at a connection that waits for a response
+	for name, tc := range map[string]struct {
+		silences []time.Duration // in milliseconds
+		want     time.Duration
+	}{
+		"none has ended":            {[]time.Duration{100, 200}, 0},
+		"ended by a request":        {[]time.Duration{100, 200, request}, 200},
+		"ended between two looks":   {[]time.Duration{100, 200, 4}, 200},
+		"parts of one response":     {[]time.Duration{20, 4, 20, 4, 200, 4}, 200},
+		"one stall":                 {[]time.Duration{1400, 4, 200, 4, 210, 4, 200, 4, 200, 4}, 210},
+		"acknowledged, slow writes": {[]time.Duration{60, 4, 200, 4, 60, 4}, 200},
+		"a new pace":                {slices.Concat(slices.Repeat([]time.Duration{900, 4}, 20), slices.Repeat([]time.Duration{100, 4}, 7)), 100},
+	} {
+		var p pauses
+		for _, silence := range tc.silences {
+			s := socket{sinceSent: silence * time.Millisecond, sinceReceived: time.Minute}
+			if silence == request {
+				s = socket{sinceSent: time.Minute, sinceReceived: time.Second}
+			}
+			p = p.with(s)
+		}
+		if got := p.usual(); got != tc.want*time.Millisecond {
+			t.Errorf("%s: got %v, want %d ms", name, got, int(tc.want))
 		}
 	}
 }
