@@ -49,7 +49,8 @@ var commonEdits = []commonEdit{
 	{name: "disk-size", variable: `data = { type = "ssd", size_gb = 120 }`,
 		miss: miss{34, 1, "policies match a line for each grown disk"}},
 	{name: "add-client",
-		attribute: `nodes = merge({ for node, zone in var.zones : node => { zone = zone } }, { web = { zone = "us-east4-a", server = false } })`},
+		attribute: `nodes = merge({ for node, zone in var.zones : node => { zone = zone } }, { web = { zone = "us-east4-a", server = false } })`,
+		miss: miss{33, 0, "the node appears in four attributes that other resources read"}},
 }
 
 // TestPlans compares Terraform's plans for five servers with testdata/plans, and their lengths with those for three.
@@ -76,7 +77,7 @@ func TestPlans(t *testing.T) {
 		growth := lines - withThree[e.name]
 		ok := lines <= maxPlanLines && growth <= 0
 		if e.miss != (miss{}) {
-			t.Logf("%s has %d lines, and grows with the nodes: %s", e.name, lines, e.miss.why)
+			t.Logf("%s has %d lines: %s", e.name, lines, e.miss.why)
 			ok = lines == e.miss.lines && growth == 2*e.miss.perNode
 		}
 		if !ok {
