@@ -11,6 +11,7 @@ import (
 	"io"
 	"net"
 	"net/http"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -233,3 +234,57 @@ func TestAbort(t *testing.T) {
 	j.verify(f.consuls)
 	f.journal.tolerate("the abort")
 }
+
+// TestRefusedSources tries to prepare a move from a federated Consul, and from one whose server would apply the fence by itself.
+func TestRefusedSources(t *testing.T) {
+	require(t)
+	f := newFleet(t, 1)
+	for _, m := range f.consuls {
+		m.consul.Kill()
+		m.write("/etc/consul.d/wan.hcl", "ports { serf_wan = 8302 }\n")
+	}
+	f.consuls[1].write("/etc/consul.d/reload.hcl", "auto_reload_config = true\n")
+	for _, m := range f.consuls {
+		m.startConsul()
+	}
+	other := f.clients[0]
+	other.write("/etc/consul.d/consul.hcl", fmt.Sprintf(otherDatacenter, other.Addr, gossipKey, addressList(f.consuls)))
+	other.startConsul()
+	g := f.openGuide()
+	g.startServers()
+	type member struct {
+		Name   string
+		Status int
+	}
+	const alive, left = 1, 3
+	awaitOther := func(status int) {
+		for _, m := range f.consuls {
+			eventually(t, func() error {
+				members, err := get[[]member](t.Context(), f.direct(m), "/v1/agent/members?wan=1")
+				if err == nil && !slices.Contains(members, member{"other.dc2", status}) {
+					return fmt.Errorf("%s has the members %v", m.name, members)
+				}
+				return err
+			})
+		}
+	}
+
+	awaitOther(alive)
+	g.expectRefusal(g.prepareCommand(), "federated with the datacenter dc2")
+	other.run("consul leave")
+	awaitOther(left)
+	g.expectRefusal(g.prepareCommand(), f.consuls[1].name+" has auto_reload_config")
+}
+
+const otherDatacenter = `
+datacenter           = "dc2"
+node_name            = "other"
+data_dir             = "/opt/consul"
+server               = true
+bootstrap            = true
+bind_addr            = %q
+encrypt              = %q
+retry_join_wan       = %s
+retry_interval_wan   = "1s"
+disable_update_check = true
+`
