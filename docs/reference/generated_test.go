@@ -36,8 +36,10 @@ type generatedPart struct {
 }
 
 // example is the part of a guide that shows a Terraform file.
-func example(guide, file string) generatedPart {
-	return generatedPart{"../guides/" + guide + ".md", file, func(t *testing.T) string {
+func example(guide, file string) generatedPart { return exampleOn("../guides/"+guide+".md", file) }
+
+func exampleOn(page, file string) generatedPart {
+	return generatedPart{page, file, func(t *testing.T) string {
 		t.Helper()
 		return "```terraform\n" + strings.TrimSpace(read(t, "../../"+file)) + "\n```"
 	}}
@@ -56,6 +58,7 @@ func TestGenerated(t *testing.T) {
 		{"consul-profile.md", "traits", traits},
 		{"consul-profile.md", "deviations", deviations},
 		{"consul-profile.md", "weaknesses", weaknesses},
+		exampleOn("../../README.md", "examples/resources/holdfast_cluster/gce.tf"),
 		example("autoscaling", "examples/modules/gce-clients/examples/web/web.tf"),
 		example("drift", "examples/drift-check/health.tf"),
 		example("gce", "examples/modules/gce/examples/application/main.tf"),

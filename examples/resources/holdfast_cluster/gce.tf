@@ -2,6 +2,9 @@ resource "holdfast_cluster" "orders" {
   name  = "orders"
   nodes = { a = {}, b = {}, c = {} }
 
+  side_disk     = { size_gb = 25 }
+  raft_logstore = { backend = "wal" }
+
   gce = {
     project      = "acme-prod"
     zones        = ["us-east4-a", "us-east4-b", "us-east4-c"]
