@@ -62,8 +62,7 @@ func TestGossip(t *testing.T) {
 		if status, text := c.request(c.Node("a"), http.MethodPut, "/v1/agent/force-leave/x", ""); status != http.StatusInternalServerError || text != "agent: No node found with name 'x'" {
 			t.Errorf("force-leave of an unknown node: got %d %s, want 500", status, text)
 		}
-		time.Sleep(3 * time.Second) // serf erases a member that returns while the request to prune it is still being repeated
-		c.Start("b")                // b refutes the report that it left
+		c.Start("b") // b refutes the report that it left
 		for _, name := range c.Names() {
 			c.awaitMembers(name, "a:alive b:alive c:alive")
 		}

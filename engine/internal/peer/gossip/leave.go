@@ -120,6 +120,7 @@ func (p *Pool) noteReaped(e serf.MemberEvent) {
 	for _, m := range e.Members {
 		if e.Type == serf.EventMemberReap {
 			p.reaped.Store(m.Name, time.Now())
+			p.wg.Go(func() { p.readmit(m.Name) })
 			if udp := p.transport.Load().udp; udp != nil {
 				udp.forget(m.Name)
 			}

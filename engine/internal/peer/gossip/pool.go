@@ -109,12 +109,13 @@ func memberAddress(m *serf.Member) string {
 // Pool is a node's membership in gossip. Its methods are safe for concurrent use. Only Join, Leave, ForceLeave and
 // Close block on the network.
 //
-// Besides serf's goroutines, it starts run, listen, checkReachability, the inquiries and the socket's reader, which Close waits for, and the two that save
+// Besides serf's goroutines, it starts run, listen, checkReachability, readmit, the inquiries and the socket's reader, which Close waits for, and the two that save
 // members and keys, which Close does not wait for because a disk may hang.
 type Pool struct {
 	cfg         Config
 	log         hclog.Logger
 	serf        atomic.Pointer[serf.Serf] // nil until run has created it
+	live        *liveNodes                // set before serf
 	transport   atomic.Pointer[transport]
 	memberSet   atomic.Pointer[memberSet]
 	memberSetMu sync.Mutex // serializes updates of memberSet
@@ -267,12 +268,16 @@ func (p *Pool) create() bool {
 	}
 	t := newTransport(p.cfg.Dial, udp, ip, port)
 	t.callback = p.serveCallback
-	s, err := serf.Create(p.serfConfig(t))
+	config := p.serfConfig(t)
+	s, err := serf.Create(config)
 	if err != nil {
 		p.log.Error("could not start gossip", "error", err)
 		_ = t.Shutdown() // always nil
 		return false
 	}
+	// Create has set serf's own delegate. Memberlist does not read the field again until the transport delivers a message.
+	p.live = newLiveNodes(config.MemberlistConfig.Events)
+	config.MemberlistConfig.Events = p.live
 	p.serf.Store(s)
 	p.transport.Store(t)
 	if t.udp != nil {

@@ -190,6 +190,53 @@ func TestPrune(t *testing.T) {
 	})
 }
 
+// A node that is pruned before its failure is detected stays erased, unless it returns.
+func TestPruneBeforeFailureIsDetected(t *testing.T) {
+	for _, secured := range []bool{false, true} {
+		onLAN(t, func(t *testing.T, l *lan) {
+			l.secured = secured
+			a, x, y := l.start("a", "consul"), l.start("x", "node"), l.start("y", "node")
+			pruneX := func() {
+				x.Close()
+				l.pools.Delete(addressOf("x"))
+				if err := a.ForceLeave("x", true); err != nil {
+					t.Fatal(err)
+				}
+			}
+			expectMembers(t, a, time.Minute, "a:alive x:alive y:alive")
+			pruneX()
+			x = l.start("x", "node")
+			expectMembers(t, a, time.Minute, "a:alive x:alive y:alive")
+			expectMembers(t, y, 0, "a:alive x:alive y:alive")
+			pruneX()
+			expectMembers(t, a, time.Minute, "a:alive y:alive")
+			expectMembers(t, y, 0, "a:alive y:alive")
+		})
+	}
+}
+
+// Late copies of a prune erase a node that has returned. The node cannot refute them if it receives none.
+func TestLatePrune(t *testing.T) {
+	for _, copies := range []int{1, 2} {
+		onLAN(t, func(t *testing.T, l *lan) {
+			a, x := l.start("a", "consul"), l.start("x", "node")
+			expectMembers(t, a, 2*time.Minute, "a:alive x:alive")
+			for range copies {
+				if err := a.serf.Load().RemoveFailedNodePrune("x"); err != nil { // no member remains to broadcast to
+					t.Fatal(err)
+				}
+			}
+			expectMembers(t, a, 500*time.Millisecond, "a:alive")
+			expectMembers(t, a, 3*time.Second, "a:alive x:alive")
+			if a.Reaped("x") {
+				t.Error("the restored member counts as reaped")
+			}
+			x.Close()
+			expectMembers(t, a, time.Minute, "a:alive x:failed")
+		})
+	}
+}
+
 func TestChanged(t *testing.T) {
 	onLAN(t, func(t *testing.T, l *lan) {
 		a := l.start("a", "consul")
