@@ -9,7 +9,6 @@ import (
 	"bufio"
 	"bytes"
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -17,8 +16,6 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
-
-	"golang.org/x/sys/unix"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/capacity"
@@ -94,8 +91,8 @@ func (in Inbox) open(m Manifest, encoded []byte) error {
 	for _, e := range m {
 		delete(unneeded, e.Content)
 	}
-	for _, file := range unneeded {
-		if err := os.Remove(file); err != nil {
+	for sum, dir := range unneeded {
+		if err := os.Remove(dir + "/" + sum); err != nil {
 			return err
 		}
 	}
@@ -129,7 +126,7 @@ func (in Inbox) batches(prefix string) (dirs []string, err error) {
 	return dirs, err
 }
 
-// stored returns the paths of the files in the inbox, by their sums.
+// stored returns the directory of each file in the inbox, by its sum, which is also its name.
 func (in Inbox) stored() (map[string]string, error) {
 	dirs, err := in.batches(receivedPrefix)
 	if err != nil {
@@ -137,12 +134,16 @@ func (in Inbox) stored() (map[string]string, error) {
 	}
 	all := map[string]string{}
 	for _, dir := range dirs {
-		entries, err := os.ReadDir(dir)
+		d, err := os.Open(dir)
 		if err != nil {
 			return nil, err
 		}
-		for _, e := range entries {
-			all[e.Name()] = dir + "/" + e.Name()
+		sums, err := d.Readdirnames(0)
+		if err = errors.Join(err, d.Close()); err != nil {
+			return nil, err
+		}
+		for _, sum := range sums {
+			all[sum] = dir
 		}
 	}
 	return all, nil
@@ -226,114 +227,7 @@ func (in Inbox) Files(sum string) (paths []string, err error) {
 		if stored[e.Content] == "" {
 			return nil, ErrNotUploaded
 		}
-		paths = append(paths, stored[e.Content])
+		paths = append(paths, stored[e.Content]+"/"+e.Content)
 	}
 	return paths, nil
-}
-
-// A batch is files that become durable together, because a sync for each would take far longer than their transfer.
-type batch struct {
-	dir    string
-	copier copier
-	has    map[string]bool
-}
-
-// store adds the files to the inbox that fill has added to a batch, even if it then fails.
-func (in Inbox) store(fill func(*batch) error) error {
-	dir, err := os.MkdirTemp(string(in), incomingPrefix)
-	if err != nil {
-		return err
-	}
-	d, err := os.Open(dir)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = d.Close() }() // read only
-	b := &batch{dir: dir, copier: newCopier(), has: map[string]bool{}}
-	failure := fill(b)
-	if len(b.has) == 0 {
-		return errors.Join(failure, os.RemoveAll(dir))
-	}
-	if err := syncFileSystem(d); err != nil {
-		return errors.Join(failure, err, os.RemoveAll(dir))
-	}
-	name := receivedPrefix + strings.TrimPrefix(filepath.Base(dir), incomingPrefix)
-	return errors.Join(failure, os.Rename(dir, filepath.Join(string(in), name)), vfs.OS{}.SyncDir(string(in)))
-}
-
-func syncFileSystem(f *os.File) error {
-	if err := unix.Syncfs(int(f.Fd())); err != nil {
-		return fmt.Errorf("sync the file system of %s: %w", f.Name(), err)
-	}
-	return nil
-}
-
-func (b *batch) addStream(ctx context.Context, m Manifest, r io.Reader) error {
-	for {
-		var i uint32
-		err := binary.Read(r, binary.BigEndian, &i)
-		switch {
-		case errors.Is(err, io.EOF):
-			return nil
-		case err != nil:
-			return fmt.Errorf("read the upload: %w", err)
-		case int64(i) >= int64(len(m)) || m[i].Kind != File:
-			return fmt.Errorf("entry %d of the upload is not a file", i)
-		}
-		if err := b.add(ctx, m[i], r); err != nil {
-			return err
-		}
-	}
-}
-
-// addFrom adds a file from the destination, if that has it.
-func (b *batch) addFrom(ctx context.Context, t *tree, e Entry) error {
-	_, has, err := t.holds(ctx, e)
-	if err != nil || !has {
-		return err
-	}
-	f, err := t.open(e.Name)
-	if err != nil {
-		return err
-	}
-	defer func() { _ = f.Close() }() // read only
-	return b.add(ctx, e, f)
-}
-
-// add reads the content of a file from r, and keeps it only if it matches its entry.
-func (b *batch) add(ctx context.Context, e Entry, r io.Reader) error {
-	name := b.dir + "/" + e.Content
-	fd, err := unix.Open(name, unix.O_WRONLY|unix.O_CREAT|unix.O_EXCL|unix.O_CLOEXEC, 0o600) // os.OpenFile makes five more system calls
-	if err != nil {
-		return &fs.PathError{Op: "create", Path: name, Err: err}
-	}
-	f := os.NewFile(uintptr(fd), name)
-	sum, err := b.copier.sum(ctx, &writeback{file: f}, r, e.Size)
-	if err == nil && sum != e.Content {
-		err = &problem.Cause{What: fmt.Sprintf("the file %q of the upload is refused", e.Name), Why: "it has changed since it was hashed", Next: "Plan again, and apply the new plan."}
-	}
-	if err = errors.Join(err, f.Close()); err != nil {
-		return errors.Join(err, os.Remove(name))
-	}
-	b.has[e.Content] = true
-	return nil
-}
-
-// A writeback makes the disk write a large file while the rest arrives, so that the final sync is short.
-type writeback struct {
-	file             *os.File
-	written, started int64
-}
-
-const writebackSize = 8 << 20
-
-// Write implements io.Writer.
-func (w *writeback) Write(p []byte) (int, error) {
-	n, err := w.file.Write(p)
-	w.written += int64(n)
-	if w.written-w.started >= writebackSize {
-		_ = unix.SyncFileRange(int(w.file.Fd()), w.started, w.written-w.started, unix.SYNC_FILE_RANGE_WRITE) // the final sync reports a failure
-		w.started = w.written
-	}
-	return n, err
 }

@@ -94,10 +94,10 @@ func readManifest(r io.Reader) (Manifest, []byte, error) {
 }
 
 func decodeEntries(text string) (Manifest, error) {
-	var m Manifest
-	kinds := map[string]Kind{}
+	var fields [5]string
+	count := min(strings.Count(text, "\x00")/len(fields), MaxEntries)
+	m, kinds := make(Manifest, 0, count), make(map[string]Kind, count)
 	for text != "" {
-		var fields [5]string
 		for i := range fields {
 			var ok bool
 			if fields[i], text, ok = strings.Cut(text, "\x00"); !ok {

@@ -35,7 +35,7 @@ func (in Inbox) Place(ctx context.Context, sum string, to Destination, owner Own
 	if err != nil {
 		return err
 	}
-	p := &placer{tree: to.tree(m), owner: owner, uses: map[string]int{}, disks: map[uint64]*disk{}}
+	p := &placer{tree: to.tree(m), owner: owner, uses: make(map[string]int, len(m)), batches: map[string]*os.File{}, disks: map[uint64]*disk{}}
 	defer p.close()
 	if p.stored, err = in.stored(); err != nil {
 		return err
@@ -46,7 +46,7 @@ func (in Inbox) Place(ctx context.Context, sum string, to Destination, owner Own
 	if err := p.prepare(m, record); err != nil {
 		return err
 	}
-	placed := Placement{Directory: p.top}
+	placed := Placement{Directory: p.top, Entries: make([]State, 0, len(m))}
 	for _, e := range m {
 		s, err := p.place(ctx, e)
 		if err != nil {
@@ -68,6 +68,8 @@ type placer struct {
 
 	owner  Owner
 	stored map[string]string
+	// batches are those directories of stored that have been opened.
+	batches map[string]*os.File
 	// uses counts the remaining entries with each content. The last one takes the file in the inbox, and the others copy it.
 	uses map[string]int
 	// disks are the file systems of the entries, by device. current is that of the directory with the name inside.
@@ -87,6 +89,9 @@ func (p *placer) close() {
 	p.tree.close()
 	for _, d := range p.disks {
 		_ = d.file.Close() // read only
+	}
+	for _, dir := range p.batches {
+		_ = dir.Close() // read only
 	}
 }
 
@@ -278,17 +283,34 @@ func (p *placer) placeFile(d directory, base string, e Entry, exists bool) error
 			return err
 		}
 	}
-	return replace(d, base, func() error { return p.copy(stored, d, e, exists) })
+	return replace(d, base, func() error { return p.copy(stored+"/"+e.Content, d, e, exists) })
 }
 
-func (p *placer) move(stored string, d directory, base string, e Entry) error {
-	if err := os.Chown(stored, p.owner.UID, p.owner.GID); err != nil {
-		return err
+// move gives a file in a directory of the inbox its owner and mode, unless it has them, and renames it to base.
+func (p *placer) move(batch string, d directory, base string, e Entry) error {
+	if p.batches[batch] == nil {
+		dir, err := os.Open(batch)
+		if err != nil {
+			return err
+		}
+		p.batches[batch] = dir
 	}
-	if err := os.Chmod(stored, e.Mode); err != nil {
-		return err
+	from := int(p.batches[batch].Fd())
+	var st unix.Stat_t
+	if err := unix.Fstatat(from, e.Content, &st, unix.AT_SYMLINK_NOFOLLOW); err != nil {
+		return os.NewSyscallError("stat", err)
 	}
-	return unix.Renameat(unix.AT_FDCWD, stored, d.fd(), base)
+	if (Owner{int(st.Uid), int(st.Gid)}) != p.owner {
+		if err := unix.Fchownat(from, e.Content, p.owner.UID, p.owner.GID, 0); err != nil {
+			return os.NewSyscallError("chown", err)
+		}
+	}
+	if fs.FileMode(st.Mode&0o7777) != e.Mode {
+		if err := unix.Fchmodat(from, e.Content, uint32(e.Mode), 0); err != nil {
+			return os.NewSyscallError("chmod", err)
+		}
+	}
+	return unix.Renameat(from, e.Content, d.fd(), base)
 }
 
 // copy copies a file of the inbox to the temporary name. A new file is synced with all others, because the step is repeated

@@ -46,7 +46,7 @@ func (p Placement) Drift(ctx context.Context) (drift string, now Placement, err 
 	t := Destination{Path: p.Directory, Last: p}.tree(nil)
 	defer t.close()
 	t.budget = driftBudget
-	now.Directory = p.Directory
+	now = Placement{Directory: p.Directory, Entries: make([]State, 0, len(p.Entries))}
 	changed := 0
 	for _, was := range p.Entries {
 		is, err := t.observe(ctx, was.Entry)

@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
@@ -106,7 +105,7 @@ func (s *Source) write(ctx context.Context, w io.Writer, files []int) error {
 
 // writeFile does not hash the content again, because the machine does.
 func (s *Source) writeFile(ctx context.Context, w io.Writer, c copier, i int) error {
-	f, err := os.Open(s.local[i])
+	f, err := openLocal(s.local[i])
 	if err != nil {
 		return err
 	}

@@ -15,6 +15,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"syscall"
 	"unicode/utf8"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
@@ -213,7 +214,7 @@ func (r *reader) addFile(ctx context.Context, name, local string) error {
 	if !info.Mode().IsRegular() {
 		return fmt.Errorf("%s is not a regular file", local)
 	}
-	f, err := os.Open(local)
+	f, err := openLocal(local)
 	if err != nil {
 		return err
 	}
@@ -223,6 +224,11 @@ func (r *reader) addFile(ctx context.Context, name, local string) error {
 		return fmt.Errorf("read %s: %w", local, err)
 	}
 	return r.add(Entry{Name: name, Kind: File, Mode: modeOf(info.Mode(), r.mode), Size: info.Size(), Content: sum}, local)
+}
+
+// openLocal opens a regular file for reading. With O_NONBLOCK, package os omits the four system calls that set and clear it.
+func openLocal(name string) (*os.File, error) {
+	return os.OpenFile(name, os.O_RDONLY|syscall.O_NONBLOCK, 0)
 }
 
 // modeOf returns the permissions on the machine. given is the step's mode, or 0. Of the local mode, only two facts count: whether

@@ -40,6 +40,8 @@ type tree struct {
 	last map[string]State
 	// opened is the chain of directories from top to the last one that was needed.
 	opened []directory
+	// absent is the directory that stat has last failed to enter. Entering any directory clears it.
+	absent string
 	copier copier
 	// budget is how many more bytes may be hashed.
 	budget int64
@@ -66,6 +68,7 @@ func (d Destination) tree(m Manifest) *tree {
 		t.top, t.file = path.Dir(t.top), path.Base(t.top)
 	}
 	if d.Last.Directory == t.top {
+		t.last = make(map[string]State, len(d.Last.Entries))
 		for _, s := range d.Last.Entries {
 			t.last[s.Name] = s
 		}
@@ -129,7 +132,7 @@ func (t *tree) enter(name string) (directory, error) {
 	if d.file, err = d.root.Open("."); err != nil {
 		return directory{}, errors.Join(err, d.root.Close())
 	}
-	t.opened = append(t.opened, d)
+	t.opened, t.absent = append(t.opened, d), ""
 	return d, nil
 }
 
@@ -143,8 +146,13 @@ func leadsNowhere(err error) bool {
 // stat returns the state of an entry, without the content of a file. Its kind is empty if it does not exist.
 func (t *tree) stat(name string) (State, error) {
 	s := State{Entry: Entry{Name: t.name(name)}}
-	d, base, err := t.parent(name)
+	dir, base := path.Dir(s.Name), path.Base(s.Name)
+	if dir == t.absent {
+		return s, nil
+	}
+	d, err := t.enter(dir)
 	if errors.Is(err, errNoDirectory) {
+		t.absent = dir
 		return s, nil
 	}
 	if err != nil {

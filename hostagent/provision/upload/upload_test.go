@@ -172,6 +172,7 @@ func TestDestinations(t *testing.T) {
 			want: files{"d": "700/", "d/key": "600 k", "d/run": "700 r", "d/open": "644 o"}},
 		"a mode": {local: app, source: "app", path: "/", mode: "0640",
 			want: files{"app": "750/", "app/bin": "640 \x00\xff", "app/sub": "750/", "app/sub/conf": "640 c"}},
+		"a mode without the owner's write permission, and beyond the umask": {local: app, source: "app/bin", path: "/bin", mode: "0466", want: files{"bin": "466 \x00\xff"}},
 		"existing directories and other files stay": {local: app, remote: files{"tmp": "777/", "tmp/sub": "711/", "tmp/other": "600 o", "tmp/bin": "600 old"}, source: "app/", path: "/tmp",
 			want: files{"tmp": "777/", "tmp/sub": "711/", "tmp/other": "600 o", "tmp/bin": "755 \x00\xff", "tmp/sub/conf": "644 c"}},
 		"links": {local: files{"d/a": "644 a", "d/in": "-> a", "d/abs": "-> /etc/none", "d/out": "-> ../shared", "shared": "644 s", "top": "-> d"}, source: "top", path: "/",
