@@ -82,7 +82,8 @@ func (h *Host) inspect(ctx context.Context, s *Step, e Entry, t trace, key Key) 
 	return now, err
 }
 
-// facts returns the inputs of a plan. It inspects the files of completed steps only if look is true.
+// facts returns the inputs of a plan. It inspects the files of completed steps only if look is true, and never those of an
+// edited step, which runs anyway.
 func (h *Host) facts(ctx context.Context, steps []Step, record Record, key Key, look bool) (Facts, error) {
 	f := Facts{Node: h.node, Record: record, Key: key, Drift: map[string]string{}, UsedUntil: map[string]string{}, Expired: map[string]bool{}}
 	for i := range steps {
@@ -96,7 +97,8 @@ func (h *Host) facts(ctx context.Context, steps []Step, record Record, key Key, 
 			return f, err
 		}
 		f.UsedUntil[s.Name] = t.UsedUntil
-		if !look || e.State != Finished {
+		edited := e.Hash != hash(s.attributes(key, e.Attributes))
+		if !look || e.State != Finished || edited {
 			continue
 		}
 		now, err := h.inspect(ctx, s, e, t, key)
