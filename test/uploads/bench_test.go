@@ -13,6 +13,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"runtime/debug"
 	"slices"
 	"strconv"
 	"strings"
@@ -38,14 +39,14 @@ type tool struct {
 	copy func(b *testing.B, all []*machine, local, name string) error
 }
 
-var tools = []tool{
-	{"holdfast", func(b *testing.B, all []*machine, local, name string) error {
+var (
+	withHoldfast = tool{"holdfast", func(b *testing.B, all []*machine, local, name string) error {
 		source := read(b, local)
 		return onAll(all, func(m *machine) error { return m.apply(b.Context(), m.Port, source, filepath.Join(m.Dir, name)) })
-	}},
-	{"scp", withOpenSSH(`scp -q -r -F "$CONFIG" "$FROM" "machine:$TO"`)},
-	{"tar", withOpenSSH(`tar -c -C "$FROM" . | ssh -F "$CONFIG" machine "mkdir '$TO' && tar -x -C '$TO'"`)},
-}
+	}}
+	withSCP = tool{"scp", withOpenSSH(`scp -q -r -F "$CONFIG" "$FROM" "machine:$TO"`)}
+	withTar = tool{"tar", withOpenSSH(`tar -c -C "$FROM" . | ssh -F "$CONFIG" machine "mkdir '$TO' && tar -x -C '$TO'"`)}
+)
 
 func withOpenSSH(script string) func(*testing.B, []*machine, string, string) error {
 	return func(b *testing.B, all []*machine, local, name string) error {
@@ -79,41 +80,54 @@ func onAll(all []*machine, do func(*machine) error) error {
 }
 
 // BenchmarkUpload prints a table. Run it with -benchtime 1x.
+//
+// Holdfast returns once its copies are durable, and its peers do not sync. Each time is therefore also measured up to the
+// end of a sync, and each ratio divides Holdfast's median by the peer's. Every upload is first measured at a tenth of its
+// size, which shows how the memory grows.
 func BenchmarkUpload(b *testing.B) {
-	var all []*machine
-	for range *machineCount {
-		m := newMachine(b)
-		m.configureOpenSSH(b)
-		all = append(all, m)
-	}
 	out := tabwriter.NewWriter(os.Stdout, 0, 0, 2, ' ', 0)
-	fmt.Fprintln(out, "\nupload\ttool\tseconds\tuntil durable\tpeak memory")
+	fmt.Fprintln(out, "\nupload\ttool\tseconds\tratio\tuntil durable\tratio\tpeak memory")
 	if *largeSize > 0 {
-		compare(b, out, all, 1, *largeSize)
+		compare(b, out, 1, *largeSize/10, withSCP, withTar)
+		compare(b, out, 1, *largeSize, withSCP, withTar)
 	}
-	if *fileCount > 0 {
-		compare(b, out, all, *fileCount, *fileSize)
+	if *fileCount > 0 { // scp waits for several round trips per file, and takes many times as long as tar
+		compare(b, out, max(*fileCount/10, 1), *fileSize, withTar)
+		compare(b, out, *fileCount, *fileSize, withTar)
 	}
 	must(b, out.Flush())
 }
 
-// compare measures each tool with count files of a size, and checks every copy.
-func compare(b *testing.B, out *tabwriter.Writer, all []*machine, count int, size int64) {
+// A timing has the seconds of a tool's runs: until it has returned, and until its copies are durable.
+type timing struct{ returned, durable []float64 }
+
+// compare measures Holdfast and its peers with count files of a size, on new machines.
+func compare(b *testing.B, out *tabwriter.Writer, count int, size int64, peers ...tool) {
+	var all []*machine
+	for range *machineCount {
+		m := newMachine(b)
+		defer m.agent.Stop()
+		m.configureOpenSSH(b)
+		all = append(all, m)
+	}
 	local := filepath.Join(b.TempDir(), "local")
 	generate(b, local, count, size)
 	want := read(b, local).Sum
-	returned, durable := map[string][]float64{}, map[string][]float64{}
+	tools := append([]tool{withHoldfast}, peers...)
+	timings := make([]timing, len(tools))
+	debug.FreeOSMemory()
 	must(b, os.WriteFile("/proc/self/clear_refs", []byte("5"), 0)) // resets the peak
 	must(b, all[0].agent.ResetPeak())
+	idle := all[0].agent.Peak()
 	for run := range *runs {
-		for _, t := range tools {
-			name := fmt.Sprintf("%s-%d-%d", t.name, count, run)
+		for i, t := range tools {
+			name := fmt.Sprintf("%s-%d", t.name, run)
 			syncFileSystem(b, local)
 			start := time.Now()
 			must(b, t.copy(b, all, local, name))
-			returned[t.name] = append(returned[t.name], time.Since(start).Seconds())
+			timings[i].returned = append(timings[i].returned, time.Since(start).Seconds())
 			syncFileSystem(b, local)
-			durable[t.name] = append(durable[t.name], time.Since(start).Seconds())
+			timings[i].durable = append(timings[i].durable, time.Since(start).Seconds())
 			for _, m := range all {
 				if read(b, filepath.Join(m.Dir, name)).Sum != want {
 					b.Fatalf("the copy of %s differs", t.name)
@@ -124,9 +138,12 @@ func compare(b *testing.B, out *tabwriter.Writer, all []*machine, count int, siz
 			}
 		}
 	}
-	memory := map[string]string{"holdfast": fmt.Sprintf("sender %d MiB, agent %d MiB", ownPeak(b)>>20, all[0].agent.Peak()>>20)}
-	for _, t := range tools {
-		fmt.Fprintf(out, "%d × %d bytes\t%s\t%s\t%s\t%s\n", count, size, t.name, spread(returned[t.name]), spread(durable[t.name]), memory[t.name])
+	what, ours := fmt.Sprintf("%d × %d bytes", count, size), timings[0]
+	fmt.Fprintf(out, "%s\t%s\t%s\t\t%s\t\tsender %d MiB, agent %d MiB (%d MiB before)\n",
+		what, withHoldfast.name, spread(ours.returned), spread(ours.durable), ownPeak(b)>>20, all[0].agent.Peak()>>20, idle>>20)
+	for i, peer := range timings[1:] {
+		fmt.Fprintf(out, "%s\t%s\t%s\t%.2f\t%s\t%.2f\t\n", what, peers[i].name,
+			spread(peer.returned), median(ours.returned)/median(peer.returned), spread(peer.durable), median(ours.durable)/median(peer.durable))
 	}
 }
 
@@ -136,10 +153,11 @@ func syncFileSystem(b *testing.B, dir string) {
 	must(b, errors.Join(unix.Syncfs(int(d.Fd())), d.Close()))
 }
 
+func median(seconds []float64) float64 { return slices.Sorted(slices.Values(seconds))[len(seconds)/2] }
+
 // spread formats the median and the range.
 func spread(seconds []float64) string {
-	slices.Sort(seconds)
-	return fmt.Sprintf("%.2f (%.2f–%.2f)", seconds[len(seconds)/2], seconds[0], seconds[len(seconds)-1])
+	return fmt.Sprintf("%.2f (%.2f–%.2f)", median(seconds), slices.Min(seconds), slices.Max(seconds))
 }
 
 // ownPeak returns the peak resident memory of this process, in bytes.

@@ -78,7 +78,7 @@ func newMachine(t testing.TB) *machine {
 
 func (m *machine) socket() string { return filepath.Join(m.node, agent.SocketName) }
 
-// apply logs in at port, and makes the requests of an apply for a step that uploads source to path.
+// apply logs in at port, and makes the requests of an apply for a step that uploads source to path. Each path has its own step.
 func (m *machine) apply(ctx context.Context, port int, source *upload.Source, path string) (err error) {
 	host, err := sshhost.New(sshhost.Config{
 		Endpoint: sshhost.Endpoint{User: m.User, Address: "127.0.0.1", Port: port, Key: sshhost.Key{PEM: m.Key.PEM}, HostKey: sshhost.HostKey{Given: []string{m.HostKeys[0].Line()}}},
@@ -90,7 +90,7 @@ func (m *machine) apply(ctx context.Context, port int, source *upload.Source, pa
 	defer func() { err = errors.Join(err, host.Close()) }()
 	client := agentapi.NewClientWithDialer(func(ctx context.Context) (net.Conn, error) { return host.DialUnix(ctx, m.socket()) })
 	spec := m.spec
-	spec.Provision = []agentapi.Step{{Name: "files", SHA256: source.Sum, File: &agentapi.FileStep{Source: "local", Path: path}}}
+	spec.Provision = []agentapi.Step{{Name: filepath.Base(path), SHA256: source.Sum, File: &agentapi.FileStep{Source: "local", Path: path}}}
 	would, err := client.DryRun(ctx, &spec, nil)
 	if err != nil || !slices.ContainsFunc(would.Operations, func(o agentapi.Operation) bool { return o.Part == agentapi.PartProvision }) {
 		return err
@@ -100,6 +100,7 @@ func (m *machine) apply(ctx context.Context, port int, source *upload.Source, pa
 	}
 	res, err := client.PutSpec(ctx, &spec, nil)
 	for converging := res.Converging; err == nil && converging; {
+		time.Sleep(100 * time.Millisecond) // each request starts a process, which competes with the step
 		var st agentapi.Status
 		st, err = client.Status(ctx)
 		converging, res.Problems = st.Converging != nil, st.Problems
@@ -154,7 +155,7 @@ func TestTraffic(t *testing.T) {
 	}
 	var kept []string
 	wait.Within(t, time.Minute, "the agent keeps the files that have arrived", func() bool {
-		kept, _ = filepath.Glob(m.node + "/provision/uploads/files/received-*/*")
+		kept, _ = filepath.Glob(m.node + "/provision/uploads/remote/received-*/*")
 		return len(kept) > 0
 	})
 	applies("after a broken connection", int64(4-len(kept)))
