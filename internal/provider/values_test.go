@@ -104,6 +104,7 @@ func (v *values) all(name string, given map[string]any) {
 // values validates and plans configurations against an in-process provider.
 type values struct {
 	t       *testing.T
+	farm    *farm
 	server  tfprotov6.ProviderServer
 	schemas map[string]*tfprotov6.Schema
 	dir     string
@@ -131,7 +132,7 @@ func newValues(t *testing.T) *values {
 	if err != nil || len(all.Diagnostics) > 0 {
 		t.Fatal(err, all.Diagnostics)
 	}
-	v := &values{t: t, server: server, schemas: map[string]*tfprotov6.Schema{"provider": all.Provider}, dir: t.TempDir(), tried: map[string]bool{}, done: map[string]bool{}}
+	v := &values{t: t, farm: f, server: server, schemas: map[string]*tfprotov6.Schema{"provider": all.Provider}, dir: t.TempDir(), tried: map[string]bool{}, done: map[string]bool{}}
 	maps.Copy(v.schemas, all.ResourceSchemas)
 	for name, s := range all.DataSourceSchemas {
 		v.schemas["data."+name] = s

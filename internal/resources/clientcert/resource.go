@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/authority"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/pki"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -61,14 +62,22 @@ func (r *Resource) Configure(_ context.Context, req resource.ConfigureRequest, r
 	r.env = env.Of(req.ProviderData, &resp.Diagnostics)
 }
 
+// clusterStaysKey is a private state key. Terraform passes the plan of a replacement's creation to its destruction, which thus learns
+// that it is not part of the cluster's. Any other destruction cannot tell, because it is planned and applied before the cluster's.
+const clusterStaysKey = "cluster_stays"
+
 // ModifyPlan implements resource.ResourceWithModifyPlan. It does not read the clock, so that Terraform's second plan
 // agrees with the first: the refresh decides when a renewal is due.
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	if req.Plan.Raw.IsNull() || req.State.Raw.IsNull() {
+	if req.Plan.Raw.IsNull() {
 		return
 	}
 	var m, was model
 	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
+	if req.State.Raw.IsNull() {
+		private.Store(ctx, resp.Private, clusterStaysKey, !m.Location.IsUnknown() && !m.ClusterID.IsUnknown(), &resp.Diagnostics)
+		return
+	}
 	if resp.Diagnostics.Append(req.State.Get(ctx, &was)...); resp.Diagnostics.HasError() {
 		return
 	}
@@ -141,11 +150,13 @@ func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp 
 	if resp.Diagnostics.HasError() {
 		return
 	}
+	stays, _ := private.Load[bool](ctx, req.Private, clusterStaysKey, &resp.Diagnostics)
+	resp.Diagnostics.Append(resp.Private.SetKey(ctx, clusterStaysKey, nil)...) // Terraform saves it after an error
 	valid := m.issued().validAt(time.Now())
 	err := m.revoke(ctx, r.env, valid)
 	switch {
 	case err == nil:
-	case !env.Refused(err) && r.env.TargetUnprotected(ctx, env.Target{Location: m.Location}): // a destroy of the cluster must not fail on it
+	case !stays && !env.Refused(err) && r.env.TargetUnprotected(ctx, env.Target{Location: m.Location}): // a destroy of the cluster must not fail on it
 		resp.Diagnostics.Append(diags.Warning(leftValid(err, valid)))
 	default:
 		resp.Diagnostics.Append(diags.Error(notRevoked(err)))

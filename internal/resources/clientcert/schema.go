@@ -29,7 +29,7 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 		MarkdownDescription: "The certificate of an API client, signed by the cluster's own CA. The private key stays with the creator of the request. " +
 			"A plan renews the certificate before it expires, and after a CA rotation. The previous one stays valid, so that the client can switch." +
 			"\n\nDestroying or replacing the resource, or changing its key, revokes all certificates that it has issued. " +
-			"If an unavailable cluster has no deletion protection, a destroy prints the revoking command instead, so that it does not block the cluster's destruction.",
+			"If an unavailable cluster has no deletion protection, a destroy prints the revoking command instead, so that it does not block the cluster's destruction. A replacement fails.",
 		Attributes: map[string]schema.Attribute{
 			"location":   schema.StringAttribute{Required: true, MarkdownDescription: locationText, Validators: []validator.String{env.LocationValidator()}},
 			"cluster_id": schema.StringAttribute{Optional: true, MarkdownDescription: env.IDText, Validators: []validator.String{env.IDValidator()}},
