@@ -5,6 +5,7 @@ package provider_test
 
 import (
 	"context"
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -138,5 +139,33 @@ func TestMapOfNodesKeepsMarks(t *testing.T) {
 }`
 	s := newFormStory(t, config)
 	s.then(resource.TestStep{Config: config}, plancheck.ExpectSensitiveValue("holdfast_cluster.c", tfjsonpath.New("nodes").AtMapKey("a").AtMapKey("user")))
+	s.run()
+}
+
+// TestSetKeepsMarks checks a sensitive value in a set of objects, from an older state on. It fails without shape.ordered.
+func TestSetKeepsMarks(t *testing.T) {
+	h := newHandOver(t)
+	const role = "holdfast_acl_role.r"
+	config := func(elements ...string) string {
+		return fmt.Sprintf(`provider "holdfast" { api = { token = %q } }
+resource "holdfast_acl_role" "r" {
+  endpoints          = { a = %q }
+  name               = "r"
+  templated_policies = [%s]
+}
+resource "terraform_data" "unset" { input = [for p in holdfast_acl_role.r.templated_policies : p.datacenters == null] }
+`, h.token, h.address, strings.Join(elements, ", "))
+	}
+	node := func(name string) string {
+		return `{ template_name = "builtin/node", template_variables = { name = sensitive(` + name + `) } }`
+	}
+	hides := func(i int) plancheck.PlanCheck {
+		return plancheck.ExpectSensitiveValue(role, tfjsonpath.New("templated_policies").AtSliceIndex(i).AtMapKey("template_variables").AtMapKey("name"))
+	}
+	const dns, source = `{ template_name = "builtin/dns" }`, `resource "terraform_data" "name" { input = "late" }`
+	s := newFormStory(t, config(node(`"web"`), dns))
+	s.then(resource.TestStep{Config: config(node(`"web"`), dns)}, hides(0))
+	s.then(resource.TestStep{Config: config(dns, node(`"web"`))}, hides(1))
+	s.then(resource.TestStep{Config: config(node("terraform_data.name.output"), dns) + source}, hides(0))
 	s.run()
 }

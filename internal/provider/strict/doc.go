@@ -33,6 +33,7 @@
 //
 // Terraform copies the mark of a sensitive value from the configuration to the same path in the plan. The path of a
 // map's element differs from that of an object's attribute, and braces in a configuration are an object. A plan therefore
-// has each map in the form in which it was written (see expose). If nothing else changes, it keeps the form in the
-// state, and is empty, unless a mark may have to move (see movesMarks). A read-only plan stores no marks, so it always does.
+// has each map, and each set of objects, in the form in which it was written (see expose). If nothing else changes, it
+// keeps the form in the state, and is empty, unless a mark may have to move (see movesMarks). A read-only plan stores no
+// marks, so it always does.
 package strict

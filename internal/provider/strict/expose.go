@@ -40,6 +40,10 @@ func (s *shape) expose(typed, written, prior cty.Value) cty.Value {
 		return cty.DynamicVal
 	case s.plainObject() && writtenAsMap(written) && s.means(written, typed):
 		return written // a conditional expression can turn an object into a map
+	case s.setOfObjects() && !writtenInOrder(written):
+		return typed
+	case s.setOfObjects():
+		typed = s.ordered(typed, written)
 	}
 	all, writtenParts, priorParts := parts(typed), parts(written), parts(prior)
 	if isMap(s) && writtenAsMap(written) {
@@ -63,6 +67,26 @@ func (s *shape) expose(typed, written, prior cty.Value) cty.Value {
 	return cty.TupleVal(inOrder(all)) // the forms of the elements may differ
 }
 
+// ordered returns a set as a tuple, in which the written elements come first, and in their order.
+func (s *shape) ordered(set, written cty.Value) cty.Value {
+	stored := set.AsValueSlice()
+	var all []cty.Value
+	for _, element := range written.AsValueSlice() {
+		converted, err := s.element.convert(element)
+		if err == nil && slices.ContainsFunc(stored, converted.RawEquals) {
+			all = append(all, converted)
+		}
+	}
+	for _, element := range stored {
+		if !slices.ContainsFunc(all, element.RawEquals) {
+			all = append(all, element)
+		}
+	}
+	return cty.TupleVal(all)
+}
+
+func (s *shape) setOfObjects() bool { return s.element != nil && s.constraint.IsSetType() }
+
 // plainObject reports whether the shape is an object without defaults.
 func (s *shape) plainObject() bool { return s.fields != nil && !s.contains(isComputed) }
 
@@ -71,7 +95,7 @@ func (s *shape) fixed() bool {
 	if s.entry || s.plainObject() || isMap(s) || s.contains(isMap) {
 		return false
 	}
-	return !s.nested() || s.constraint.IsSetType() || s.contains(isComputed)
+	return !s.nested() || s.contains(isComputed)
 }
 
 // movesMarks reports whether a sensitive value may have another path in the exposed value than in the state. What the
@@ -81,7 +105,7 @@ func (s *shape) movesMarks(exposed, state, written cty.Value, constants []cty.Va
 	switch {
 	case len(all) == 0 || slices.Contains(withoutSecrets, s.name):
 		return false
-	case writtenAsMap(exposed) != writtenAsMap(state):
+	case writtenAsMap(exposed) != writtenAsMap(state), s.setOfObjects() && !exposed.RawEquals(state):
 		return !hasParts(written) || !slices.ContainsFunc(constants, written.RawEquals)
 	case !s.nested():
 		return false
@@ -95,6 +119,8 @@ func (s *shape) movesMarks(exposed, state, written cty.Value, constants []cty.Va
 }
 
 func writtenAsMap(v cty.Value) bool { return hasParts(v) && v.Type().IsMapType() }
+
+func writtenInOrder(v cty.Value) bool { return hasParts(v) && !isKeyed(v) && !v.Type().IsSetType() }
 
 // means reports whether a written value converts to the typed one.
 func (s *shape) means(written, typed cty.Value) bool {
