@@ -418,6 +418,15 @@ func (p *farmPlatform) serve(w http.ResponseWriter, r *http.Request) {
 			s.Set = append(s.Set, name)
 		}
 		err = json.NewEncoder(w).Encode(s)
+	case r.URL.Path == "/v1/txn": // an adoption, which creates one key again
+		var ops []struct{ KV api.TxnOp }
+		if err = json.Unmarshal(body, &ops); err != nil {
+			break
+		}
+		last := ops[len(ops)-1].KV
+		p.index++
+		p.keys[last.Key] = api.KVPair{Key: last.Key, Value: last.Value, ModifyIndex: p.index}
+		err = json.NewEncoder(w).Encode(map[string][]struct{ KV api.KVPair }{"Results": {{p.keys[last.Key]}}})
 	case isKey && r.Method == http.MethodGet:
 		pair, ok := p.keys[key]
 		if !ok {

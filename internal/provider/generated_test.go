@@ -12,7 +12,7 @@ import (
 )
 
 // TestGenerated imports existing resources and builds the configuration that `terraform plan -generate-config-out`
-// would generate. That configuration must be valid and produce an empty plan.
+// would generate. That configuration must be valid, and its plan must only adopt keys.
 func TestGenerated(t *testing.T) {
 	v := newValues(t)
 	const place = "ssh:a=ops@10.0.0.1,b=ops@10.0.0.2:2222,c=root@10.0.0.3/10.1.0.3"
@@ -34,6 +34,9 @@ func TestGenerated(t *testing.T) {
 			t.Errorf("%s: the generated configuration is refused: %s", tc.name, show(said))
 		}
 		planned, _ := v.plan(tc.name, kind, state, config, private)
+		if tc.name == kvType {
+			state = adopting(state)
+		}
 		diff, err := state.Diff(planned)
 		if err != nil {
 			t.Fatal(err)
@@ -44,7 +47,12 @@ func TestGenerated(t *testing.T) {
 	}
 }
 
-// TestImportedKey checks that an imported key has an empty plan however the configuration identifies the cluster, and
+// adopting returns the plan that only adopts an imported key.
+func adopting(state tftypes.Value) tftypes.Value {
+	return with(state, "modify_index", tftypes.NewValue(tftypes.Number, tftypes.UnknownValue))
+}
+
+// TestImportedKey checks that the plan of an imported key only adopts it, however the configuration identifies the cluster, and
 // that a new value is an in-place update.
 func TestImportedKey(t *testing.T) {
 	v := newValues(t)
@@ -58,7 +66,7 @@ func TestImportedKey(t *testing.T) {
 	v.make("holdfast_kv", kind, config)
 	state, private := v.imported("holdfast_kv", kind, "with-values:"+place+"#limit")
 	for name, config := range map[string]tftypes.Value{"by location": config, "by location and id": with(config, "cluster_id", of(state, "cluster_id"))} {
-		if planned, _ := v.plan("holdfast_kv", kind, state, config, private); !planned.Equal(state) {
+		if planned, _ := v.plan("holdfast_kv", kind, state, config, private); !planned.Equal(adopting(state)) {
 			t.Errorf("%s: planned is %s, the state is %s", name, planned, state)
 		}
 		other := tftypes.NewValue(tftypes.String, "300")

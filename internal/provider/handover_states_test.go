@@ -53,8 +53,11 @@ func (h handOver) attribute(c change, name string) (text string) {
 }
 
 // imported imports the object of another resource, and applies the plan that follows.
-func (h handOver) imported(other change) change {
-	id := h.address + "#"
+func (h handOver) imported(other change) change { return h.importedWith("", other) }
+
+// importedWith is imported with a mode at the start of the ID.
+func (h handOver) importedWith(mode string, other change) change {
+	id := mode + h.address + "#"
 	for _, name := range []string{"id", "accessor_id", "key", "prefix"} { // a resource has one of them
 		id += h.attribute(other, name)
 	}
@@ -65,9 +68,21 @@ func (h handOver) imported(other change) change {
 	c.private = resp.ImportedResources[0].Private
 	c.state, err = resp.ImportedResources[0].State.Unmarshal(c.config.Type())
 	h.must(err)
+	return h.update(c)
+}
+
+// update refreshes a resource, and applies its plan unless that is empty.
+func (h handOver) update(c change) change {
 	c = h.refresh(c)
 	process := h.start()
-	return h.execute(process, c, h.plan(process, c))
+	planned := h.plan(process, c)
+	h.accept(planned.Diagnostics)
+	state, err := planned.PlannedState.Unmarshal(c.config.Type())
+	h.must(err)
+	if state.Equal(c.state) {
+		return c
+	}
+	return h.execute(process, c, planned)
 }
 
 // withoutClaim returns a resource as 0.6.0 has stored it.
@@ -181,6 +196,74 @@ func TestHandOverBetweenStates(t *testing.T) {
 			t.Errorf("the update says: %s", said)
 		}
 		h.requireObjects(`policy operator = "read"`)
+	})
+}
+
+// TestHandOverOfChangedKeys lets a second state take a key and change it before the first one is refreshed. The changes fail
+// without recreation, and the import with the value without PlanIndex.
+func TestHandOverOfChangedKeys(t *testing.T) {
+	t.Parallel()
+	h := newHandOver(t)
+	get := func(h handOver) api.KVPair { // it is zero if the key is missing
+		pairs, _, err := h.admin.List(h.t.Context(), h.space+"/", api.Read{})
+		h.must(err)
+		return append(pairs, api.KVPair{})[0]
+	}
+	for kind, declared := range map[string]func(value string) declaration{
+		"key":    func(value string) declaration { return declaredKey("p/a", value).with("flags", 7) },
+		"prefix": func(value string) declaration { return declaredPrefix("p/", map[string]string{"a": value}) },
+	} {
+		changed := func(h handOver, c change) change {
+			c.config = h.declare(declared("2")).config
+			return c
+		}
+		for _, tc := range []struct {
+			name, value string
+			take        func(h handOver, former change) change
+		}{
+			{"imported with its value", "1", func(h handOver, former change) change { return h.importedWith("with-values:", former) }},
+			{"imported with another value", "2", func(h handOver, former change) change { return h.imported(changed(h, former)) }},
+			{"imported and changed", "2", func(h handOver, former change) change {
+				return h.update(changed(h, h.importedWith("with-values:", former)))
+			}},
+			{"adopted and changed", "2", func(h handOver, _ change) change { return h.update(changed(h, h.created(declared("1")))) }},
+		} {
+			t.Run(kind+"/"+tc.name, func(t *testing.T) {
+				h := h.in(t)
+				h.must(h.admin.Put(t.Context(), h.space+"/p/a", []byte("1"), api.Write{Flags: 7}))
+				former := h.created(declared("1"))
+				next := tc.take(h, former)
+				if again := h.update(next); !again.state.Equal(next.state) {
+					t.Errorf("the next plan changes %s to %s", next.state, again.state)
+				}
+				h.destroy(h.refresh(former))
+				if pair := get(h); string(pair.Value) != tc.value || pair.Flags != 7 {
+					t.Errorf("after the former destruction, the key is %+v", pair)
+				}
+				h.destroy(next)
+				h.requireObjects()
+			})
+		}
+
+		t.Run(kind+"/an edit by hand does not prevent the deletion", func(t *testing.T) {
+			h := h.in(t)
+			h.created(declared("1"))
+			owner := h.created(declared("1"))
+			h.must(h.admin.Put(t.Context(), h.space+"/p/a", []byte("edited"), api.Write{}))
+			h.destroy(owner)
+			h.requireObjects()
+		})
+	}
+
+	t.Run("a value that fits into no transaction is adopted", func(t *testing.T) {
+		h := h.in(t)
+		large := declaredKey("p/a", strings.Repeat("x", api.MaxTxnBytes))
+		former := h.created(large)
+		h.importedWith("with-values:", former)
+		h.destroy(former)
+		if size := len(get(h).Value); size != api.MaxTxnBytes {
+			t.Errorf("the value has %d bytes", size)
+		}
 	})
 }
 

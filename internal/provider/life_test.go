@@ -147,10 +147,14 @@ func life(t *testing.T, s *site) {
 			ImportStateVerify:                    true,
 			ImportStateVerifyIdentifierAttribute: "key",
 		}, {
-			ResourceName:    "holdfast_kv.k",
-			ImportState:     true,
-			ImportStateKind: resource.ImportBlockWithID, // fails unless the plan is empty
-			ImportStateId:   "with-values:local:" + s.dir + "#greeting",
+			ResourceName:       "holdfast_kv.k",
+			ImportState:        true,
+			ImportStateKind:    resource.ImportBlockWithID,
+			ImportStateId:      "with-values:local:" + s.dir + "#greeting",
+			ExpectNonEmptyPlan: true, // it adopts the key
+			ImportPlanChecks: resource.ImportPlanChecks{PreApply: []plancheck.PlanCheck{
+				plancheck.ExpectResourceAction("holdfast_kv.k", plancheck.ResourceActionUpdate),
+			}},
 		}},
 	})
 }

@@ -138,6 +138,7 @@ resource "holdfast_kv_prefix" "many" {
 		t.Fatal(out)
 	}
 	tf.must(0, "import", "holdfast_kv_prefix.config", "with-values:local:"+s.dir+"#app/config/")
+	tf.requireOutput(tf.must(0, "apply", "-auto-approve"), "0 added, 1 changed, 0 destroyed") // it adopts the keys
 	tf.must(0, "plan", "-detailed-exitcode")
 	configure(0)
 	tf.must(0, "apply", "-auto-approve")

@@ -43,7 +43,8 @@ type Result struct {
 
 // Apply makes a change, and adds its warnings to ds. A change of several keys is atomic if it fits into one transaction.
 func Apply(ctx context.Context, e *env.Env, c Change, ds *diag.Diagnostics) (Result, error) {
-	a := applier{Change: c, env: e, clusterID: e.ClusterOf(ctx, c.Target), taken: map[string]bool{}, written: map[string]Value{}}
+	a := applier{Change: c, env: e, clusterID: e.ClusterOf(ctx, c.Target), taken: map[string]bool{},
+		recreated: map[string]bool{}, written: map[string]api.TxnOp{}}
 	a.Had = maps.Clone(c.Had)
 	a.forgetTaken()
 	if c.Want == nil && len(a.Had) == 0 {
@@ -69,8 +70,9 @@ type applier struct {
 	env       *env.Env
 	client    *api.Client
 	clusterID string
-	taken     map[string]bool  // keys that this call has added to the adoptions
-	written   map[string]Value // what it has written, or may have
+	taken     map[string]bool      // keys that this call has added to the adoptions
+	recreated map[string]bool      // keys that it has created again
+	written   map[string]api.TxnOp // what it has written, or may have
 	wasEmpty  bool
 	result    Result
 }
@@ -130,9 +132,10 @@ func (a *applier) prepare(ctx context.Context) ([]api.KVPair, steps, error) {
 	}
 	a.forgetTaken()
 	remaining := a.Change
-	remaining.Want = maps.Clone(a.Want)
+	remaining.Had, remaining.Want = maps.Clone(a.Had), maps.Clone(a.Want)
 	for _, pair := range current {
-		if value, ok := a.written[pair.Key]; ok && value.equals(pair) {
+		if a.wrote(pair) {
+			delete(remaining.Had, pair.Key)
 			remaining.Want[pair.Key] = Value{Keep: true}
 		}
 	}
@@ -140,10 +143,17 @@ func (a *applier) prepare(ctx context.Context) ([]api.KVPair, steps, error) {
 	if err != nil {
 		return nil, steps{}, err
 	}
+	next.claims = slices.DeleteFunc(next.claims, func(pair api.KVPair) bool { return a.recreated[pair.Key] })
 	if a.env.Adopted.StateLost(a.clusterID) { // no former resource needs to notice the adoption
-		next.marks = nil
+		next.claims, next.marks = nil, nil
 	}
 	return current, next, a.take()
+}
+
+// wrote reports whether a key has the version that this call has written.
+func (a *applier) wrote(pair api.KVPair) bool {
+	op, ok := a.written[pair.Key]
+	return ok && op.Index != pair.ModifyIndex && Value{Data: op.Value, Flags: &op.Flags}.equals(pair)
 }
 
 // decideIn is decide. It asks for the cluster's restore only if that can make a difference.
@@ -179,6 +189,11 @@ func (a *applier) take() error {
 
 // send sends the steps. Transactions neither hold the largest value of a holdfast_kv, nor give an unchanged key a new version.
 func (a *applier) send(ctx context.Context, s steps) error {
+	versions, err := a.recreate(ctx, s.claims)
+	if err != nil {
+		return err
+	}
+	s.marks, s.ops = versions.expected(s.marks), versions.expected(s.ops)
 	var conflict error
 	for _, op := range s.marks {
 		err := a.sendOne(ctx, op)
@@ -203,6 +218,44 @@ func (a *applier) send(ctx context.Context, s steps) error {
 		}
 	}
 	return nil
+}
+
+// newVersions are those of keys that were created again.
+type newVersions map[string]uint64
+
+// expected returns a copy of operations that expects the new versions.
+func (v newVersions) expected(ops []api.TxnOp) []api.TxnOp {
+	ops = slices.Clone(ops)
+	for i, op := range ops {
+		ops[i].Index = cmp.Or(v[op.Key], op.Index)
+	}
+	return ops
+}
+
+// recreate creates keys again. Their new versions count as those that the plan has shown, because they have the same data.
+func (a *applier) recreate(ctx context.Context, pairs []api.KVPair) (newVersions, error) {
+	versions := newVersions{}
+	for _, pair := range pairs {
+		txn := recreation(pair)
+		if txn == nil {
+			continue
+		}
+		bounded, cancel := context.WithTimeout(ctx, requestTimeout)
+		results, err := a.client.Txn(bounded, txn, a.Partition)
+		cancel()
+		if err != nil {
+			return nil, err
+		}
+		a.recreated[pair.Key] = true
+		for _, result := range results { // the last one is that of the write
+			versions[pair.Key] = result.ModifyIndex
+		}
+		if had := a.Had[pair.Key]; had.Index != 0 && had.Index == pair.ModifyIndex {
+			had.Index = versions[pair.Key]
+			a.Had[pair.Key] = had
+		}
+	}
+	return versions, nil
 }
 
 func (a *applier) sendOne(ctx context.Context, op api.TxnOp) (err error) {
@@ -230,7 +283,7 @@ func (a *applier) record(err error, ops ...api.TxnOp) {
 	a.result.Created = a.wasEmpty
 	for _, op := range ops {
 		if op.Verb == api.VerbCAS {
-			a.written[op.Key] = Value{Data: op.Value, Flags: &op.Flags}
+			a.written[op.Key] = op
 		}
 	}
 }
@@ -258,9 +311,8 @@ func (a *applier) confirm(current []api.KVPair) error {
 	a.result.Versions = map[string]uint64{}
 	for _, pair := range current {
 		want, wanted := a.Want[pair.Key]
-		written, wrote := a.written[pair.Key]
 		kept := want.Keep && a.Had[pair.Key].Index == pair.ModifyIndex
-		if wanted && (kept || want.equals(pair) || wrote && written.equals(pair)) {
+		if wanted && (kept || want.equals(pair) || a.wrote(pair)) {
 			a.result.Versions[pair.Key] = pair.ModifyIndex
 		}
 	}

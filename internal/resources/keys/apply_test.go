@@ -50,9 +50,35 @@ func (e *engine) set(value string, flags uint64) {
 
 func (e *engine) remove() { e.index++; e.pair = nil }
 
+// recreate serves the transaction of an adoption.
+func (e *engine) recreate(w http.ResponseWriter, r *http.Request) {
+	var ops []struct{ KV api.TxnOp }
+	if err := json.NewDecoder(r.Body).Decode(&ops); err != nil {
+		http.Error(w, err.Error(), http.StatusBadRequest)
+		return
+	}
+	if e.before != nil {
+		e.before(e)
+	}
+	w.Header().Set("Content-Type", "application/json")
+	if e.pair == nil || e.pair.ModifyIndex != ops[0].KV.Index {
+		w.WriteHeader(http.StatusConflict)
+		_, _ = io.WriteString(w, `{"Errors": [{"What": "stale index"}]}`) // the client reports a failed write
+		return
+	}
+	last := ops[len(ops)-1].KV
+	e.remove()
+	e.set(string(last.Value), last.Flags)
+	_ = json.NewEncoder(w).Encode(map[string][]struct{ KV *api.KVPair }{"Results": {{e.pair}}}) // likewise
+}
+
 func (e *engine) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
+	if r.URL.Path == "/v1/txn" {
+		e.recreate(w, r)
+		return
+	}
 	if !strings.HasPrefix(r.URL.Path, "/v1/kv/") {
 		http.NotFound(w, r)
 		return

@@ -41,11 +41,7 @@ func (c Ceded) AfterRefresh(had map[string]Held, current ...api.KVPair) Ceded {
 	next := Ceded{}
 	for _, pair := range current {
 		h := had[pair.Key]
-		if h.Undeclared || pair.CreateIndex > h.Index { // it is new to the state, or was restored or created again
-			continue
-		}
-		rewritten := pair.ModifyIndex > h.Index && (h.Hidden || bytes.Equal(h.Data, pair.Value))
-		if c[pair.Key] || rewritten && pair.LockIndex == 0 { // a lock also changes only the version
+		if h.adopted(pair, c[pair.Key]) {
 			next[pair.Key] = true
 		}
 	}
@@ -58,6 +54,33 @@ func (c Ceded) AfterRefresh(had map[string]Held, current ...api.KVPair) Ceded {
 		}
 	}
 	return next
+}
+
+// adopted reports whether another resource seems to have adopted a key. The parameter ceded is the verdict of the last refresh.
+// A wrong guess only leaves a key behind, with a warning.
+func (h Held) adopted(pair api.KVPair, ceded bool) bool {
+	switch {
+	case h.Undeclared, h.Index == 0: // it is new to the state
+		return false
+	case pair.CreateIndex > h.Index: // unlike a restore, an adoption writes the key after it has created it again
+		return pair.ModifyIndex > pair.CreateIndex
+	}
+	rewritten := pair.ModifyIndex > h.Index && (h.Hidden || bytes.Equal(h.Data, pair.Value))
+	return ceded || rewritten && pair.LockIndex == 0 // a lock also changes only the version
+}
+
+// recreation returns the transaction that gives a key a new CreateIndex, which later writes keep. No reader sees the key absent.
+// It returns nil for the key of a lock, whose session would lose it, and for a value that does not fit.
+func recreation(pair api.KVPair) []api.TxnOp {
+	txn := []api.TxnOp{
+		{Verb: api.VerbCheckIndex, Key: pair.Key, Index: pair.ModifyIndex}, // a deletion also succeeds if the key is missing
+		{Verb: api.VerbDeleteCAS, Key: pair.Key, Index: pair.ModifyIndex},
+		Value{Keep: true}.replacing(api.KVPair{Key: pair.Key, Value: pair.Value, Flags: pair.Flags}),
+	}
+	if pair.Held() || pair.IsLock() || len(transactions(txn)) > 1 {
+		return nil
+	}
+	return txn
 }
 
 // AfterUpdate returns the set without the keys that an update has written or dropped.

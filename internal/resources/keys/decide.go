@@ -16,7 +16,7 @@ type verdict int
 
 const (
 	untouched  verdict = iota
-	adopt              // it has the configured value, and this resource has not declared it before
+	adopt              // it has the configured value, and is new to this resource
 	write              // the plan has shown this version
 	overwrite          // it is unchanged since the cluster's initial restore
 	remove             // the plan has shown this version
@@ -32,6 +32,7 @@ func (c Change) judge(pair api.KVPair, restored *api.Restored) verdict {
 	had, known := c.Had[pair.Key]
 	shown := known && had.Index == pair.ModifyIndex
 	fromRestore := restored.HasKey(c.Partition, pair.ModifyIndex)
+	kept := want.Keep && (want.Flags == nil || shown && *want.Flags == pair.Flags)
 	switch {
 	case !wanted && known && (pair.Held() || had.Undeclared && pair.IsLock()):
 		return spare
@@ -41,9 +42,9 @@ func (c Change) judge(pair api.KVPair, restored *api.Restored) verdict {
 		return refuse
 	case !wanted: // the next plan shows it
 		return untouched
-	case want.Keep && (want.Flags == nil || shown && *want.Flags == pair.Flags):
-		return untouched
-	case want.equals(pair) && known && !had.Undeclared && !had.Imported:
+	case kept && known && c.Imported:
+		return adopt
+	case kept, want.equals(pair) && !c.claims(pair.Key):
 		return untouched
 	case want.equals(pair):
 		return adopt
@@ -55,6 +56,12 @@ func (c Change) judge(pair api.KVPair, restored *api.Restored) verdict {
 		return overwrite
 	}
 	return refuse
+}
+
+// claims reports whether a wanted key is new to the resource.
+func (c Change) claims(key string) bool {
+	had, known := c.Had[key]
+	return !known || had.Undeclared || c.Imported
 }
 
 // judgeDropped is judge for a key that the state has and the configuration lacks.
@@ -77,6 +84,8 @@ func (c Change) judgeDropped(pair api.KVPair, had Held) verdict {
 
 // steps are the requests that make a change, and what to report about them.
 type steps struct {
+	// claims are the existing keys that are new to the resource. They are created again before their mark or write.
+	claims []api.KVPair
 	// marks rewrite adopted keys with the values that they have.
 	marks []api.TxnOp
 	// ops have the deletions last.
@@ -91,7 +100,11 @@ func (c Change) decide(current []api.KVPair, restored *api.Restored) (steps, err
 	missing := maps.Clone(c.Want)
 	for _, pair := range current {
 		delete(missing, pair.Key)
-		switch c.judge(pair, restored) {
+		v := c.judge(pair, restored)
+		if (v == adopt || v == write) && c.claims(pair.Key) {
+			s.claims = append(s.claims, pair)
+		}
+		switch v {
 		case untouched:
 		case adopt:
 			s.marks = append(s.marks, c.Want[pair.Key].replacing(pair))

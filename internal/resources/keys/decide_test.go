@@ -30,7 +30,9 @@ func TestJudge(t *testing.T) {
 		"written meanwhile as configured": {Change{Had: stale, Want: same}, untouched, untouched},
 		"added, but written meanwhile":    {Change{Had: none, Want: other}, refuse, overwrite},
 		"newly declared":                  {Change{Had: had(Held{Index: 2, Hidden: true, Undeclared: true}), Want: same}, adopt, adopt},
-		"imported by name":                {Change{Had: had(Held{Index: 2, Hidden: true, Imported: true}), Want: same}, adopt, adopt},
+		"imported by name":                {Change{Had: had(Held{Index: 2, Hidden: true}), Want: same, Imported: true}, adopt, adopt},
+		"imported with its value":         {Change{Had: shown, Want: same, Imported: true}, adopt, adopt},
+		"imported and ignored":            {Change{Had: shown, Want: want(Value{Keep: true}), Imported: true}, adopt, adopt},
 		"ignored":                         {Change{Had: stale, Want: want(Value{Keep: true})}, untouched, untouched},
 		"never shown":                     {Change{Had: none, Want: nothing}, untouched, untouched},
 		"only the flags change":           {Change{Had: shown, Want: want(Value{Keep: true, Flags: new(uint64)})}, write, write},
@@ -70,15 +72,17 @@ func TestCeded(t *testing.T) {
 		pair api.KVPair
 		want bool
 	}{
-		"unchanged":           {had: had, pair: api.KVPair{Value: had.Data, CreateIndex: 1, ModifyIndex: 5}},
-		"adopted":             {had: had, pair: api.KVPair{Value: had.Data, CreateIndex: 1, ModifyIndex: 6}, want: true},
-		"edited":              {had: had, pair: api.KVPair{CreateIndex: 1, ModifyIndex: 6}},
-		"edited by its owner": {was: was, had: had, pair: api.KVPair{CreateIndex: 1, ModifyIndex: 6}, want: true},
-		"restored":            {was: was, had: had, pair: api.KVPair{Value: had.Data, CreateIndex: 6, ModifyIndex: 6}},
-		"used as a lock":      {had: had, pair: api.KVPair{Value: had.Data, CreateIndex: 1, ModifyIndex: 6, LockIndex: 1}},
-		"write-only":          {had: Held{Index: 5, Hidden: true}, pair: api.KVPair{CreateIndex: 1, ModifyIndex: 6}, want: true},
-		"imported":            {had: Held{Hidden: true}, pair: api.KVPair{CreateIndex: 1, ModifyIndex: 6}},
-		"undeclared":          {had: Held{Index: 5, Hidden: true, Undeclared: true}, pair: api.KVPair{CreateIndex: 1, ModifyIndex: 6}},
+		"unchanged":                  {had: had, pair: api.KVPair{Value: had.Data, CreateIndex: 1, ModifyIndex: 5}},
+		"adopted":                    {had: had, pair: api.KVPair{Value: had.Data, CreateIndex: 1, ModifyIndex: 6}, want: true},
+		"edited":                     {had: had, pair: api.KVPair{CreateIndex: 1, ModifyIndex: 6}},
+		"edited by its owner":        {was: was, had: had, pair: api.KVPair{CreateIndex: 1, ModifyIndex: 6}, want: true},
+		"restored":                   {was: was, had: had, pair: api.KVPair{Value: had.Data, CreateIndex: 6, ModifyIndex: 6}},
+		"adopted and edited":         {had: had, pair: api.KVPair{CreateIndex: 6, ModifyIndex: 8}, want: true},
+		"imported after an adoption": {pair: api.KVPair{CreateIndex: 6, ModifyIndex: 7}},
+		"used as a lock":             {had: had, pair: api.KVPair{Value: had.Data, CreateIndex: 1, ModifyIndex: 6, LockIndex: 1}},
+		"write-only":                 {had: Held{Index: 5, Hidden: true}, pair: api.KVPair{CreateIndex: 1, ModifyIndex: 6}, want: true},
+		"imported":                   {had: Held{Hidden: true}, pair: api.KVPair{CreateIndex: 1, ModifyIndex: 6}},
+		"undeclared":                 {had: Held{Index: 5, Hidden: true, Undeclared: true}, pair: api.KVPair{CreateIndex: 1, ModifyIndex: 6}},
 	} {
 		tc.pair.Key = "k"
 		if got := tc.was.AfterRefresh(map[string]Held{"k": tc.had}, tc.pair)["k"]; got != tc.want {
@@ -106,6 +110,12 @@ func TestDecide(t *testing.T) {
 	want := []api.TxnOp{{Verb: api.VerbCAS, Key: "b", Value: []byte("new"), Flags: 7, Index: 2}, {Verb: api.VerbCAS, Key: "c"}, {Verb: api.VerbDeleteCAS, Key: "a", Index: 1}}
 	if diff := cmp.Diff(want, got.ops); diff != "" || err != nil {
 		t.Error(diff, err)
+	}
+}
+
+func TestRecreationSparesLocks(t *testing.T) {
+	if txn := recreation(api.KVPair{Key: "k", Session: "s"}); txn != nil {
+		t.Errorf("a held key is deleted: %v", txn)
 	}
 }
 

@@ -6,9 +6,10 @@
 // Every write is a check-and-set on the version that the plan has shown, so it never discards another client's later write. A
 // resource adopts an existing key that has the configured value, or that is unchanged since the cluster's initial restore.
 //
-// An adoption gives the key a new version, and a destruction leaves a key that has its value under a new version. A key
-// thus survives its move to another resource in either order, even if a different process destroys the former resource later
-// (ceded.go). Package ownership has the rules for the plan.
+// An adoption, like the first apply after an import, creates the key again in one transaction, and then writes it. A destruction
+// leaves a key that shows those two steps, or that has its value under a new version. A key thus survives its move to another
+// resource in either order, even if that one changes it, and a different process destroys the former resource later (ceded.go).
+// Package ownership has the rules for the plan.
 //
 // A key that is held as a lock is neither deleted nor overwritten. Acquiring a lock gives its key a new version, so the check-and-set
 // makes that check atomic. A prefix ignores the keys of locks that it does not declare, so that its plan converges while they are in use.
@@ -66,8 +67,6 @@ type Held struct {
 	Hidden bool
 	// Undeclared marks a key that another client has added to a prefix.
 	Undeclared bool
-	// Imported marks a key that was imported by name, and that no apply has adopted yet.
-	Imported bool
 }
 
 // Change is one step of an apply. Its maps are by whole key.
@@ -79,6 +78,8 @@ type Change struct {
 	Want map[string]Value
 	// Ceded is set for a destruction.
 	Ceded Ceded
+	// Imported is set for the first update after an import, which adopts the keys.
+	Imported bool
 }
 
 func (s Scope) object(clusterID, key string) ownership.Object {

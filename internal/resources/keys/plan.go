@@ -11,7 +11,9 @@ import (
 	"slices"
 
 	"github.com/hashicorp/terraform-plugin-framework/diag"
+	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
+	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
@@ -67,6 +69,18 @@ func Plan(ctx context.Context, e *env.Env, req resource.ModifyPlanRequest, resp 
 	}
 	if e.EnterIntent(ctx, req, resp, in) {
 		resp.Diagnostics.Append(warning)
+	}
+}
+
+// PlanIndex keeps the attribute modify_index of an existing resource if nothing else changes. Otherwise the omitted computed
+// attributes alone would make it unknown. After an import it is always unknown, so that an update adopts the keys.
+func PlanIndex(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	at := path.Root("modify_index")
+	var index types.Int64
+	resp.Diagnostics.Append(req.State.GetAttribute(ctx, at, &index)...)
+	resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, at, index)...)
+	if !resp.Plan.Raw.Equal(req.State.Raw) || Imported(ctx, req.Private, &resp.Diagnostics) {
+		resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, at, types.Int64Unknown())...)
 	}
 }
 

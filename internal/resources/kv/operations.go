@@ -28,7 +28,6 @@ func (m *model) scope() keys.Scope {
 func (m *model) held() map[string]keys.Held {
 	data, _ := m.bytes() // a state has valid base64
 	held := keys.Held{Index: uint64(m.ModifyIndex.ValueInt64()), Data: data, Hidden: m.hidesValue()}
-	held.Imported = held.Hidden && m.ValueWOVersion.IsNull()
 	return map[string]keys.Held{m.Key.ValueString(): held}
 }
 
@@ -92,8 +91,8 @@ func (r *Resource) get(ctx context.Context, m *model) (api.KVPair, error) {
 }
 
 // write creates or updates the key, and records its new index in m.
-func (r *Resource) write(ctx context.Context, m, was *model, ds *diag.Diagnostics) keys.Result {
-	change := keys.Change{Scope: m.scope(), Want: m.want(was)}
+func (r *Resource) write(ctx context.Context, m, was *model, imported bool, ds *diag.Diagnostics) keys.Result {
+	change := keys.Change{Scope: m.scope(), Want: m.want(was), Imported: imported}
 	if was != nil {
 		change.Had = was.held()
 	}

@@ -156,24 +156,12 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	set("location", !given.location.IsNull(), was.location)
 	set("cluster_id", !given.id.IsNull(), was.id)
 	if !created {
-		keepIndex(ctx, req, resp)
+		keys.PlanIndex(ctx, req, resp)
 	}
 	if !given.id.IsNull() {
 		resp.Diagnostics.Append(resp.Private.SetKey(ctx, foundKey, []byte("false"))...)
 	}
 	r.planKey(ctx, req, resp)
-}
-
-// keepIndex keeps modify_index if nothing else changes. Otherwise the omitted computed attributes alone would make it
-// unknown.
-func keepIndex(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	at := path.Root("modify_index")
-	var index types.Int64
-	resp.Diagnostics.Append(req.State.GetAttribute(ctx, at, &index)...)
-	resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, at, index)...)
-	if !resp.Plan.Raw.Equal(req.State.Raw) {
-		resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, at, types.Int64Unknown())...)
-	}
 }
 
 // planKey passes the state and the configuration to keys.Plan.

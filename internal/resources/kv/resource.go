@@ -82,7 +82,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	r.write(ctx, &m, nil, &resp.Diagnostics)
+	r.write(ctx, &m, nil, false, &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
 		return
 	}
@@ -134,10 +134,11 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	result := r.write(ctx, &m, &was, &resp.Diagnostics)
+	result := r.write(ctx, &m, &was, keys.Imported(ctx, req.Private, &resp.Diagnostics), &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
 		return
 	}
+	keys.ForgetImport(ctx, resp.Private, &resp.Diagnostics)
 	ceded := keys.LoadCeded(ctx, req.Private, &resp.Diagnostics)
 	ceded.AfterUpdate(was.held(), result).Save(ctx, resp.Private, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
@@ -184,6 +185,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 		}
 		resp.Diagnostics.Append(resp.Private.SetKey(ctx, foundKey, []byte("true"))...)
 	}
+	keys.RecordImport(ctx, resp.Private, &resp.Diagnostics)
 	set("key", l.Name)
 	set("partition", "default")
 	set("flags", 0)

@@ -16,6 +16,15 @@ import (
 // versions are the modify indexes of the keys that a plan has shown. No other version is overwritten or deleted.
 type versions map[string]uint64
 
+// highest returns the attribute modify_index.
+func (v versions) highest() types.Int64 {
+	var highest uint64
+	for _, index := range v {
+		highest = max(highest, index)
+	}
+	return types.Int64Value(int64(highest))
+}
+
 func (m *model) scope() keys.Scope {
 	return keys.Scope{Target: m.target(), Partition: m.Partition.ValueString(), Name: m.Prefix.ValueString(), Prefix: true}
 }

@@ -67,6 +67,9 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	if m.ClusterID.IsNull() {
 		resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root("cluster_id"), was.clusterIDAt(m.Location))...)
 	}
+	if state != nil {
+		keys.PlanIndex(ctx, req, resp)
+	}
 	keys.Plan(ctx, r.env, req, resp, state, &keys.Config{Scope: m.scope(), Want: m.want()})
 }
 
@@ -135,6 +138,7 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	}
 	// Terraform replaces a resource that has failed. That cleans up the keys of this attempt, but must not delete adopted ones.
 	if err == nil || result.Created {
+		m.ModifyIndex = versions(result.Versions).highest()
 		m.declared().save(ctx, resp.Private, &resp.Diagnostics)
 		versions(result.Versions).save(ctx, resp.Private, &resp.Diagnostics)
 		resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
@@ -185,11 +189,14 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 		return
 	}
 	shown := loadVersions(ctx, req.Private, &resp.Diagnostics)
-	result, err := keys.Apply(ctx, r.env, keys.Change{Scope: m.scope(), Had: was.held(shown), Want: m.want()}, &resp.Diagnostics)
+	change := keys.Change{Scope: m.scope(), Had: was.held(shown), Want: m.want(), Imported: keys.Imported(ctx, req.Private, &resp.Diagnostics)}
+	result, err := keys.Apply(ctx, r.env, change, &resp.Diagnostics)
 	if err != nil {
 		resp.Diagnostics.Append(notWritten(err))
 		return
 	}
+	keys.ForgetImport(ctx, resp.Private, &resp.Diagnostics)
+	m.ModifyIndex = versions(result.Versions).highest()
 	own := loadDeclared(ctx, req.Private, &resp.Diagnostics)
 	m.declaredSince(&was, own).save(ctx, resp.Private, &resp.Diagnostics)
 	ceded := keys.LoadCeded(ctx, req.Private, &resp.Diagnostics)
@@ -243,5 +250,6 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 		resp.Diagnostics.Append(diags.Error(problem.From(failed, err, "It was not added to the state.")))
 		return
 	}
+	keys.RecordImport(ctx, resp.Private, &resp.Diagnostics)
 	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
 }

@@ -38,8 +38,9 @@ const prefixRule = "must end with a slash, and must not start with one"
 
 type model struct {
 	kvdata.Where
-	Prefix types.String `tfsdk:"prefix"`
-	Values types.Map    `tfsdk:"values"`
+	Prefix      types.String `tfsdk:"prefix"`
+	Values      types.Map    `tfsdk:"values"`
+	ModifyIndex types.Int64  `tfsdk:"modify_index"`
 }
 
 func (m *model) target() env.Target {
@@ -94,6 +95,9 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 			"values": schema.MapAttribute{
 				ElementType: types.StringType, Required: true, Validators: []validator.Map{mapvalidator.NoNullValues()},
 				MarkdownDescription: "The values as text, by key without the prefix: up to 1,000 keys, 256 KiB each and 16 MiB together. They are stored in state as plain text.",
+			},
+			"modify_index": schema.Int64Attribute{
+				Computed: true, MarkdownDescription: "The highest modify index of the keys when this resource was last created or updated.",
 			},
 		},
 	}

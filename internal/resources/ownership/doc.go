@@ -14,5 +14,5 @@
 //
 // Each provider configuration has its own process, so a Ledger and env.Adoptions see neither aliases nor other states. An adoption
 // is therefore also marked on the object. An ACL object and the nodes of a pool record a claim, which other writes keep. A key has no
-// field for one, so package keys gives it a new version with the same value.
+// field for one, so package keys creates it again with the same value, and other writes keep that CreateIndex.
 package ownership

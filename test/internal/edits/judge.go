@@ -76,6 +76,8 @@ type backlog struct {
 	small bool
 	// replacesAll is set if another provider replaces the machines of all voters.
 	replacesAll bool
+	// imported is set if the keys were imported, and may have yet to be adopted.
+	imported bool
 }
 
 // with returns the backlog after an edit of the configuration from.

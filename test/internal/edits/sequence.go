@@ -202,6 +202,9 @@ func (s *sequence) apply(p Plan, stop Interruption, d demands) error {
 	if err := judge(d, p, o); err != nil || o.Error != "" || o.Interrupted {
 		return err
 	}
+	if s.backlog.imported {
+		before = nil // an adoption rewrites the keys
+	}
 	s.backlog = backlog{}
 	s.completed = s.config.clone()
 	if difference := s.world.Differs(s.config); difference != "" {

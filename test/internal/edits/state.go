@@ -5,6 +5,7 @@ package edits
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 )
 
@@ -23,17 +24,22 @@ func (s *sequence) reimport() error {
 		c.Build-- // only the state records a pin, so a newer provider would plan an upgrade
 	}
 	p := s.world.Import(c)
-	var changed, claims []string
+	changed := slices.Collect(maps.Keys(c.Dependents))
+	var claims []string
+	if len(c.PoolNodes) > 0 {
+		changed = append(changed, PoolAddress)
+	}
+	slices.Sort(changed)
 	for name := range c.PoolNodes {
-		changed = []string{PoolAddress}
 		claims = append(claims, "node "+name+": spec: this resource claims it for its pool")
 	}
-	if p.Refusal != "" || !slices.Equal(p.Changed, changed) || !slices.Equal(slices.Sorted(slices.Values(p.Lines)), slices.Sorted(slices.Values(claims))) {
-		return fmt.Errorf("rule 9: the plan of the generated configuration must only claim the nodes of the pool: %s%s", p.Refusal, p.Changes)
+	if p.Refusal != "" || !slices.Equal(slices.Sorted(slices.Values(p.Changed)), changed) || !slices.Equal(slices.Sorted(slices.Values(p.Lines)), slices.Sorted(slices.Values(claims))) {
+		return fmt.Errorf("rule 9: the plan of the generated configuration must only claim the keys and the nodes of the pool: %s%s", p.Refusal, p.Changes)
 	}
 	if err := checkSecrets(p.Texts); err != nil {
 		return err
 	}
+	s.backlog.imported = true
 	return s.recoverState()
 }
 

@@ -14,7 +14,7 @@
 //  7. Following a refusal's advice succeeds.
 //  8. An edit changes no resource and no key that it does not concern.
 //  9. A lost state comes back without a disruption, and the configuration that an import generates only claims the
-//     nodes of the pool.
+//     keys and the nodes of the pool.
 //  10. After any failure, each machine and disk on Compute Engine is in the next plan. Only package model checks this.
 //
 // The generator and the judge know only a [World]. Package model simulates one, and test/gce has one with Terraform and

@@ -70,6 +70,9 @@ func (w *World) write(op api.TxnOp) bool {
 	if w.keys[op.Key].ModifyIndex != op.Index {
 		return false
 	}
+	if op.Verb == api.VerbCheckIndex {
+		return true
+	}
 	delete(w.keys, op.Key)
 	if op.Verb == api.VerbCAS {
 		w.keys[op.Key] = api.KVPair{Key: op.Key, Value: op.Value, ModifyIndex: w.raft.commit}

@@ -4,6 +4,8 @@
 package model_test
 
 import (
+	"maps"
+	"slices"
 	"strings"
 	"testing"
 
@@ -103,8 +105,8 @@ func TestLostState(t *testing.T) {
 		c.Nodes = map[string]edits.Node{"a": {Role: edits.Voter}, "b": {Role: edits.Client}}
 		c.Values["binary_version"] = edits.Version(0)
 		apply(t, w, c, edits.Interruption{})
-		if p := w.Import(c); p.Refusal != "" || p.Changes != "" {
-			t.Errorf("the generated configuration has a plan: %s%s", p.Refusal, p.Changes)
+		if p := w.Import(c); p.Refusal != "" || !slices.Equal(slices.Sorted(slices.Values(p.Changed)), slices.Sorted(maps.Keys(c.Dependents))) {
+			t.Errorf("the plan of the generated configuration must only adopt the keys: %s%s", p.Refusal, p.Changes)
 		}
 		w.LoseState()
 		c.Build++
