@@ -70,14 +70,15 @@ func (h Held) adopted(pair api.KVPair, ceded bool) bool {
 }
 
 // recreation returns the transaction that gives a key a new CreateIndex, which later writes keep. No reader sees the key absent.
-// It returns nil for the key of a lock, whose session would lose it, and for a value that does not fit.
+// It returns nil for a value that does not fit, and for the key of a lock: its session would lose it, and its LockIndex, which
+// clients use as a fencing token, would start again.
 func recreation(pair api.KVPair) []api.TxnOp {
 	txn := []api.TxnOp{
 		{Verb: api.VerbCheckIndex, Key: pair.Key, Index: pair.ModifyIndex}, // a deletion also succeeds if the key is missing
 		{Verb: api.VerbDeleteCAS, Key: pair.Key, Index: pair.ModifyIndex},
 		Value{Keep: true}.replacing(api.KVPair{Key: pair.Key, Value: pair.Value, Flags: pair.Flags}),
 	}
-	if pair.Held() || pair.IsLock() || len(transactions(txn)) > 1 {
+	if pair.Held() || pair.IsLock() || pair.LockIndex > 0 || len(transactions(txn)) > 1 {
 		return nil
 	}
 	return txn

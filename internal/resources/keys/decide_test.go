@@ -114,8 +114,10 @@ func TestDecide(t *testing.T) {
 }
 
 func TestRecreationSparesLocks(t *testing.T) {
-	if txn := recreation(api.KVPair{Key: "k", Session: "s"}); txn != nil {
-		t.Errorf("a held key is deleted: %v", txn)
+	for _, pair := range []api.KVPair{{Key: "held", Session: "s"}, {Key: "released", LockIndex: 7}} {
+		if txn := recreation(pair); txn != nil {
+			t.Errorf("a %s key is deleted: %v", pair.Key, txn)
+		}
 	}
 }
 
