@@ -240,6 +240,7 @@ func (a *applier) recreate(ctx context.Context, pairs []api.KVPair) (newVersions
 		if txn == nil {
 			continue
 		}
+		a.client.AuthorizeAll() // a node denies a transaction with 409, which the client does not repeat with a token
 		bounded, cancel := context.WithTimeout(ctx, requestTimeout)
 		results, err := a.client.Txn(bounded, txn, a.Partition)
 		cancel()
