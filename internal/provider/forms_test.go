@@ -169,3 +169,27 @@ resource "terraform_data" "unset" { input = [for p in holdfast_acl_role.r.templa
 	s.then(resource.TestStep{Config: config(node("terraform_data.name.output"), dns) + source}, hides(0))
 	s.run()
 }
+
+// TestConstantSetKeepsItsForm checks that a set of objects from an older state is no change if it cannot contain a secret. That
+// includes an apply in which an unknown value turns out to be unchanged, which fails without shape.keepSets.
+func TestConstantSetKeepsItsForm(t *testing.T) {
+	h := newHandOver(t)
+	config := func(revision int) string {
+		return fmt.Sprintf(`provider "holdfast" { api = { token = %q } }
+resource "terraform_data" "description" {
+  input            = "same"
+  triggers_replace = %d
+}
+resource "holdfast_acl_role" "r" {
+  endpoints          = { a = %q }
+  name               = "r"
+  description        = terraform_data.description.output
+  templated_policies = [{ template_name = "builtin/dns" }]
+}
+`, h.token, revision, h.address)
+	}
+	s := newFormStory(t, config(1))
+	s.then(resource.TestStep{Config: config(1)}, plancheck.ExpectEmptyPlan())
+	s.then(resource.TestStep{Config: config(2)}, plancheck.ExpectResourceAction("holdfast_acl_role.r", plancheck.ResourceActionUpdate))
+	s.run()
+}

@@ -118,6 +118,25 @@ func (s *shape) movesMarks(exposed, state, written cty.Value, constants []cty.Va
 	return false
 }
 
+// keepSets returns an exposed block in which each unchanged set of objects has its form in the state, unless a mark may have to
+// move. Otherwise the form would depend on other attributes, whose unknown values may turn out to be unchanged during the apply.
+func (s *shape) keepSets(exposed, state, written cty.Value, constants []cty.Value) cty.Value {
+	if exposed.IsNull() {
+		return exposed
+	}
+	all, stateParts, writtenParts := parts(exposed), parts(state), parts(written)
+	for name, field := range s.fields {
+		if !field.setOfObjects() || !hasParts(all[name]) || !hasParts(stateParts[name]) {
+			continue
+		}
+		prior, err := field.convert(stateParts[name])
+		if err == nil && field.means(all[name], prior) && !field.movesMarks(all[name], stateParts[name], writtenParts[name], constants) {
+			all[name] = stateParts[name]
+		}
+	}
+	return cty.ObjectVal(all)
+}
+
 func writtenAsMap(v cty.Value) bool { return hasParts(v) && v.Type().IsMapType() }
 
 func writtenInOrder(v cty.Value) bool { return hasParts(v) && !isKeyed(v) && !v.Type().IsSetType() }

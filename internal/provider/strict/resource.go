@@ -77,7 +77,7 @@ func (s *server) PlanResourceChange(ctx context.Context, req *tfprotov6.PlanReso
 			resp.RequiresReplace[i] = tftypes.NewAttributePath().WithAttributeName(string(name))
 		}
 	}
-	exposed := c.exposeBlock(planned, written, state)
+	exposed := c.keepSets(c.exposeBlock(planned, written, state), state, written, from.constants())
 	unchanged := !planned.IsNull() && planned.RawEquals(prior)
 	if unchanged && (s.readOnly() || !c.movesMarks(exposed, state, written, from.constants())) {
 		exposed = state

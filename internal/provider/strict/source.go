@@ -24,7 +24,7 @@ type declaration struct {
 	name    string
 	hasName bool
 	ignored []entry
-	// constants are the values of its braces that contain neither a reference nor a call.
+	// constants are the values of its braces and brackets that contain neither a reference nor a call.
 	constants []cty.Value
 }
 
@@ -148,11 +148,17 @@ func declarationOf(body hcl.Body) (d declaration) {
 
 func constantsOf(body *hclsyntax.Body) (all []cty.Value) {
 	_ = hclsyntax.VisitAll(body, func(node hclsyntax.Node) hcl.Diagnostics { // it returns only our diagnostics
-		if braces, ok := node.(*hclsyntax.ObjectConsExpr); ok {
-			v, problems := braces.Value(&hcl.EvalContext{})
-			if !problems.HasErrors() {
-				all = append(all, v)
-			}
+		var literal hcl.Expression
+		switch node := node.(type) {
+		case *hclsyntax.ObjectConsExpr:
+			literal = node
+		case *hclsyntax.TupleConsExpr:
+			literal = node
+		default:
+			return nil
+		}
+		if v, problems := literal.Value(&hcl.EvalContext{}); !problems.HasErrors() {
+			all = append(all, v)
 		}
 		return nil
 	})
