@@ -10,7 +10,7 @@
 //  2. Validation of names, types, enums and parameters against Google's discovery document (package discovery). A
 //     violation returns 400 and is recorded in the call log for tests to inspect.
 //  3. Decoding into the messages of cloud.google.com/go/compute, which rejects unknown fields.
-//  4. Handwritten rules for what the document does not specify. The README lists each rule with its source.
+//  4. Handwritten rules for what the document does not specify. The README has the sources of undocumented rules.
 //
 // Responses are also validated against the document. An invalid response is a bug in this package and returns 500.
 //
