@@ -255,8 +255,14 @@ func testAgentKilled(g *guest) {
 // testReplugged checks that the engine stops when its data disk is removed, and starts automatically when the disk
 // returns. This relies on the agent watching the mount table, because systemd mounts automatically only at boot.
 func testReplugged(g *guest) {
-	ctx, cancel := context.WithTimeout(g.t.Context(), bootMax)
-	defer cancel()
+	within := func(step func(context.Context) error) {
+		g.t.Helper()
+		ctx, cancel := context.WithTimeout(g.t.Context(), bootMax)
+		defer cancel()
+		if err := step(ctx); err != nil {
+			g.t.Fatal(err)
+		}
+	}
 	pid := g.unit("MainPID")
 	replug := func(serial, point string, gone func() bool, meanwhile func()) {
 		g.t.Helper()
@@ -264,15 +270,11 @@ func testReplugged(g *guest) {
 		if !ok {
 			g.t.Fatalf("no disk %s", serial)
 		}
-		if err := g.Unplug(ctx, serial); err != nil {
-			g.t.Fatal(err)
-		}
+		within(func(ctx context.Context) error { return g.Unplug(ctx, serial) })
 		g.until("its mount is gone", func() bool { _, err := g.run("findmnt " + point); return err != nil })
 		g.until("the agent reports the missing disk", gone)
 		meanwhile()
-		if err := g.Plug(ctx, disk); err != nil {
-			g.t.Fatal(err)
-		}
+		within(func(ctx context.Context) error { return g.Plug(ctx, disk) })
 		g.until("it is mounted again", func() bool { _, err := g.run("findmnt " + point); return err == nil })
 	}
 	replug("data", "/srv/holdfast/data1", func() bool {
