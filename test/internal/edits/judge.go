@@ -87,6 +87,7 @@ func (b backlog) with(from Config, e *edit) backlog {
 		reach:       max(b.reach, e.reach),
 		small:       b.small || len(from.Names(Voter)) < 3 || len(e.Names(Voter)) < 3,
 		replacesAll: b.replacesAll || e.reimagesAll(from, Voter),
+		imported:    b.imported,
 	}
 }
 
