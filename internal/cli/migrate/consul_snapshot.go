@@ -69,6 +69,9 @@ func (c *consul) freeze(ctx context.Context) error {
 		return transientError{fmt.Errorf("saving a snapshot of Consul: %w", err)}
 	}
 	contents, err := consuldata.ReadSnapshot(bytes.NewReader(archive), func(*migrateproto.Key) error { return nil })
+	if errors.Is(err, consuldata.ErrDamaged) { // a follower that loses the leader's stream ends its response as if it were complete
+		return transientError{fmt.Errorf("saving a snapshot of Consul: %w", err)}
+	}
 	if err != nil {
 		return fmt.Errorf("reading a snapshot of Consul: %w", err)
 	}
