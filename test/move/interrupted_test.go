@@ -357,6 +357,7 @@ func (r *trial) resume(want migrateproto.Phase) {
 		}
 		r.t.Logf("%s in the phase %q, the advice is: %s", now(), s.Phase, s.Before)
 		switch {
+		case strings.HasPrefix(s.Before, "Start the servers") && r.restartPanicked():
 		case s.Phase == migrateproto.Switched && want == migrateproto.Preparing:
 			r.removeFence()
 			r.take(s.Revert)
@@ -368,6 +369,21 @@ func (r *trial) resume(want migrateproto.Phase) {
 		}
 	}
 	r.t.Fatalf("%d steps have not led to the phase %s", maxSteps, want)
+}
+
+// restartPanicked reports whether it has restarted a server of Consul, as systemd would. One that has missed the restore of a
+// snapshot can panic once it has caught up.
+func (r *trial) restartPanicked() bool {
+	r.t.Helper()
+	i := slices.IndexFunc(r.consuls, func(m *machine) bool {
+		return m.consul.Exited() != nil && strings.Contains(m.consul.Output(), "panic: log not found")
+	})
+	if i >= 0 {
+		r.t.Logf("%s %s has panicked", now(), r.consuls[i].name)
+		r.consuls[i].startConsul()
+		r.awaitVoters(r.consuls)
+	}
+	return i >= 0
 }
 
 // obey does what the status demands before the next command.

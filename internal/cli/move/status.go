@@ -134,6 +134,9 @@ func advise(phase migrateproto.Phase, ready bool, fence fenceState) advice {
 		if fence.open > 0 || fence.readable > 0 {
 			return advice{fenceAgain, finalizeCommand, backCommand}
 		}
+		if fence.unknown > 0 {
+			return advice{startServer, finalizeCommand, backCommand}
+		}
 		return advice{"If " + switchCommand + " did not complete, run it again. Verify your applications. There is no way back afterwards.", finalizeCommand, backCommand}
 	case migrateproto.Returning:
 		return advice{removeFence, backCommand, switchCommand}

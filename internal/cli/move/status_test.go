@@ -35,6 +35,7 @@ func TestAdvice(t *testing.T) {
 				"a fence ends in a switch or is lifted":   phase == migrateproto.Preparing && fence.closed > 0 && (a.next == prepareCommand || a.revert == abortCommand),
 				"a switch needs the fence":                a.next == switchCommand && fence.open > 0 && !strings.Contains(a.before, addFence),
 				"a switch needs every server":             a.next == switchCommand && fence.unknown > 0 && !strings.Contains(a.before, startServer),
+				"a server that is down is named":          phase == migrateproto.Switched && fence.open == 0 && fence.unknown > 0 && a.before != startServer,
 				"a switch starts only with a ready fleet": a.next == switchCommand && phase == migrateproto.Preparing && !ready,
 				"the way back needs no fence":             a.next == backCommand && a.before != removeFence,
 			} {
