@@ -247,9 +247,15 @@ func (r *trial) killConsulLeader(*harness.Process) func() {
 	victim := r.leader(r.consuls)
 	victim.consul.Kill()
 	return func() {
-		victim.startConsul()
+		victim.consul = victim.supervise("consul", consulCommand) // as systemd does, because of consulPanicked
 		r.awaitVoters(r.consuls)
 	}
+}
+
+// consulPanicked reports a fault of Consul 1.21.4. If a server misses a restore, is removed and rejoins, the leader can send it
+// the snapshot a second time, which deletes entries that it has acknowledged.
+func (m *machine) consulPanicked() bool {
+	return strings.Contains(m.consul.Output(), "panic: log not found")
 }
 
 func (r *trial) killHoldfastLeader(*harness.Process) func() {
@@ -357,7 +363,8 @@ func (r *trial) resume(want migrateproto.Phase) {
 		}
 		r.t.Logf("%s in the phase %q, the advice is: %s", now(), s.Phase, s.Before)
 		switch {
-		case strings.HasPrefix(s.Before, "Start the servers") && r.restartPanicked():
+		case strings.HasPrefix(s.Before, "Start the servers") && slices.ContainsFunc(r.consuls, (*machine).consulPanicked):
+			r.awaitVoters(r.consuls)
 		case s.Phase == migrateproto.Switched && want == migrateproto.Preparing:
 			r.removeFence()
 			r.take(s.Revert)
@@ -369,21 +376,6 @@ func (r *trial) resume(want migrateproto.Phase) {
 		}
 	}
 	r.t.Fatalf("%d steps have not led to the phase %s", maxSteps, want)
-}
-
-// restartPanicked reports whether it has restarted a server of Consul, as systemd would. One that has missed the restore of a
-// snapshot can panic once it has caught up.
-func (r *trial) restartPanicked() bool {
-	r.t.Helper()
-	i := slices.IndexFunc(r.consuls, func(m *machine) bool {
-		return m.consul.Exited() != nil && strings.Contains(m.consul.Output(), "panic: log not found")
-	})
-	if i >= 0 {
-		r.t.Logf("%s %s has panicked", now(), r.consuls[i].name)
-		r.consuls[i].startConsul()
-		r.awaitVoters(r.consuls)
-	}
-	return i >= 0
 }
 
 // obey does what the status demands before the next command.
