@@ -184,10 +184,8 @@ func addressList(machines []*machine) string {
 	return "[" + strings.Join(all, ", ") + "]"
 }
 
-const consulCommand = "consul agent -config-dir /etc/consul.d"
-
 func (m *machine) startConsul() {
-	m.consul = m.start("consul", consulCommand)
+	m.consul = m.start("consul", "consul agent -config-dir /etc/consul.d")
 }
 
 // startAgents starts the clients' agents. Their default token, which DNS needs, is in no configuration file.

@@ -247,15 +247,9 @@ func (r *trial) killConsulLeader(*harness.Process) func() {
 	victim := r.leader(r.consuls)
 	victim.consul.Kill()
 	return func() {
-		victim.consul = victim.supervise("consul", consulCommand) // as systemd does, because of consulPanicked
+		victim.startConsul()
 		r.awaitVoters(r.consuls)
 	}
-}
-
-// consulPanicked reports a fault of Consul 1.21.4. If a server misses a restore, is removed and rejoins, the leader can send it
-// the snapshot a second time, which deletes entries that it has acknowledged.
-func (m *machine) consulPanicked() bool {
-	return strings.Contains(m.consul.Output(), "panic: log not found")
 }
 
 func (r *trial) killHoldfastLeader(*harness.Process) func() {
@@ -363,8 +357,6 @@ func (r *trial) resume(want migrateproto.Phase) {
 		}
 		r.t.Logf("%s in the phase %q, the advice is: %s", now(), s.Phase, s.Before)
 		switch {
-		case strings.HasPrefix(s.Before, "Start the servers") && slices.ContainsFunc(r.consuls, (*machine).consulPanicked):
-			r.awaitVoters(r.consuls)
 		case s.Phase == migrateproto.Switched && want == migrateproto.Preparing:
 			r.removeFence()
 			r.take(s.Revert)

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"time"
 	"unicode/utf8"
 	"uuid"
 
@@ -26,6 +27,8 @@ type consul struct {
 	guard func(context.Context) error
 	// frozen, if set, is read in place of the API.
 	frozen *frozen
+	// missedAt is when Fence has last failed to check a server.
+	missedAt time.Time
 
 	// cache holds the complete ACL objects that the last call of Tables fetched individually, because Consul's lists
 	// omit some fields. last is the result of that call.

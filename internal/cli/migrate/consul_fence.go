@@ -273,6 +273,9 @@ func (f Fence) each(ctx context.Context, do func(*FencedServer, context.Context)
 func (f Fleet) Fence(ctx context.Context) (Fence, error) {
 	fence, err := f.servers(ctx)
 	fence.each(ctx, (*FencedServer).inspect, func(*FencedServer) bool { return true })
+	if err != nil || fence.Unknown() != nil {
+		f.c.missedAt = time.Now()
+	}
 	return fence, err
 }
 

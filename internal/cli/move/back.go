@@ -81,7 +81,7 @@ func (m *Mover) startBack(ctx context.Context) error {
 		return err
 	}
 	return m.persist(ctx, func(ctx context.Context) error {
-		fence, err := m.fleet.Fence(ctx)
+		fence, err := m.fleet.SettledFence(ctx, m.options.Progress)
 		if err != nil {
 			return err
 		}
