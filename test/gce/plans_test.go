@@ -50,7 +50,7 @@ var commonEdits = []commonEdit{
 		miss: miss{34, 1, "policies match a line for each grown disk"}},
 	{name: "add-client",
 		attribute: `nodes = merge({ for node, zone in var.zones : node => { zone = zone } }, { web = { zone = "us-east4-a", server = false } })`,
-		miss: miss{33, 0, "the node appears in four attributes that other resources read"}},
+		miss:      miss{33, 0, "the node appears in four attributes that other resources read"}},
 }
 
 // TestPlans compares Terraform's plans for five servers with testdata/plans, and their lengths with those for three.

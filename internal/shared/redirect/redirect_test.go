@@ -93,27 +93,27 @@ func TestMayClose(t *testing.T) {
 func TestUsualPause(t *testing.T) {
 	const request = -1 // a look at a connection that waits for a response
 	for name, tc := range map[string]struct {
-		silences []time.Duration // in milliseconds
-		want     time.Duration
+		silences []int // in milliseconds
+		want     int
 	}{
-		"none has ended":            {[]time.Duration{100, 200}, 0},
-		"ended by a request":        {[]time.Duration{100, 200, request}, 200},
-		"ended between two looks":   {[]time.Duration{100, 200, 4}, 200},
-		"parts of one response":     {[]time.Duration{20, 4, 20, 4, 200, 4}, 200},
-		"one stall":                 {[]time.Duration{1400, 4, 200, 4, 210, 4, 200, 4, 200, 4}, 210},
-		"acknowledged, slow writes": {[]time.Duration{60, 4, 200, 4, 60, 4}, 200},
-		"a new pace":                {slices.Concat(slices.Repeat([]time.Duration{900, 4}, 20), slices.Repeat([]time.Duration{100, 4}, 7)), 100},
+		"none has ended":            {[]int{100, 200}, 0},
+		"ended by a request":        {[]int{100, 200, request}, 200},
+		"ended between two looks":   {[]int{100, 200, 4}, 200},
+		"parts of one response":     {[]int{20, 4, 20, 4, 200, 4}, 200},
+		"one stall":                 {[]int{1400, 4, 200, 4, 210, 4, 200, 4, 200, 4}, 210},
+		"acknowledged, slow writes": {[]int{60, 4, 200, 4, 60, 4}, 200},
+		"a new pace":                {slices.Concat(slices.Repeat([]int{900, 4}, 20), slices.Repeat([]int{100, 4}, 7)), 100},
 	} {
 		var p pauses
 		for _, silence := range tc.silences {
-			s := socket{sinceSent: silence * time.Millisecond, sinceReceived: time.Minute}
+			s := socket{sinceSent: time.Duration(silence) * time.Millisecond, sinceReceived: time.Minute}
 			if silence == request {
 				s = socket{sinceSent: time.Minute, sinceReceived: time.Second}
 			}
 			p = p.with(s)
 		}
-		if got := p.usual(); got != tc.want*time.Millisecond {
-			t.Errorf("%s: got %v, want %d ms", name, got, int(tc.want))
+		if got := p.usual(); got != time.Duration(tc.want)*time.Millisecond {
+			t.Errorf("%s: got %v, want %d ms", name, got, tc.want)
 		}
 	}
 }
