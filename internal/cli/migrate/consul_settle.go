@@ -21,21 +21,26 @@ const (
 	settlePoll      = time.Second
 )
 
-// SettledFence is Fence for a caller that may restore a snapshot next. If a server was missing lately, it first waits until that
-// does the server no harm. One that autopilot does not remove needs no more time.
-func (f Fleet) SettledFence(ctx context.Context, progress func(string, ...any)) (Fence, error) {
+// Settle must precede a restore. If a server was missing lately, it waits until the restore does that server no harm. One that
+// autopilot does not remove needs no more time.
+func (f Fleet) Settle(ctx context.Context, progress func(string, ...any)) error {
+	const limit = removalTime + replicationTime
 	start := time.Now()
+	completeAt := start
 	for waits := false; ; waits = true {
 		fence, err := f.Fence(ctx)
-		settled := time.Since(f.c.missedAt) >= replicationTime
-		if err != nil || settled || fence.Unknown() != nil && time.Since(start) >= removalTime {
-			return fence, err
+		if fence.Unknown() == nil {
+			completeAt = time.Now()
+		}
+		settled, stays := time.Since(f.c.missedAt) >= replicationTime, time.Since(completeAt) >= removalTime
+		if err != nil || settled || stays || time.Since(start) >= limit {
+			return err
 		}
 		if !waits {
-			progress("A server of Consul was missing. Waiting up to %v for its cluster to settle", removalTime+replicationTime)
+			progress("A server of Consul was missing. Waiting up to %v for its cluster to settle", limit)
 		}
 		if !retry.Sleep(ctx, settlePoll) {
-			return nil, ctx.Err()
+			return ctx.Err()
 		}
 	}
 }

@@ -81,7 +81,12 @@ func (m *Mover) startBack(ctx context.Context) error {
 		return err
 	}
 	return m.persist(ctx, func(ctx context.Context) error {
-		fence, err := m.fleet.SettledFence(ctx, m.options.Progress)
+		if m.move.Phase == migrateproto.Switched { // later, writes are waiting, and the index has been raised
+			if err := m.fleet.Settle(ctx, m.options.Progress); err != nil {
+				return err
+			}
+		}
+		fence, err := m.fleet.Fence(ctx)
 		if err != nil {
 			return err
 		}

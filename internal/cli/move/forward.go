@@ -276,7 +276,10 @@ func (f *forward) open(ctx context.Context, start time.Time) error {
 // endWatches ends the watches that clients of a fenced Consul began earlier, which would never see a change or an error.
 func (m *Mover) endWatches(ctx context.Context) error {
 	err := m.persist(ctx, func(ctx context.Context) error {
-		fence, err := m.fleet.SettledFence(ctx, m.options.Progress)
+		if err := m.fleet.Settle(ctx, m.options.Progress); err != nil {
+			return err
+		}
+		fence, err := m.fleet.Fence(ctx)
 		if err != nil || stateOf(fence).open > 0 { // the status then asks for the fence
 			return err
 		}
