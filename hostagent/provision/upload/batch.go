@@ -98,22 +98,21 @@ func (b *batch) add(ctx context.Context, e Entry, r io.Reader) error {
 	if err != nil {
 		return &fs.PathError{Op: "create a file in", Path: b.dir.Name(), Err: err}
 	}
-	sum, err := b.copier.sum(ctx, &writeback{fd: fd, dir: b.dir.Name()}, r, e.Size)
+	f := os.NewFile(uintptr(fd), b.dir.Name()+"/"+e.Content)
+	sum, err := b.copier.sum(ctx, &writeback{file: f}, r, e.Size)
 	if err == nil && sum != e.Content {
 		err = &problem.Cause{What: fmt.Sprintf("the file %q of the upload is refused", e.Name), Why: "it has changed since it was hashed", Next: "Plan again, and apply the new plan."}
 	}
-	if err = errors.Join(err, os.NewSyscallError("close", unix.Close(fd))); err != nil {
-		return errors.Join(err, os.Remove(b.dir.Name()+"/"+e.Content))
+	if err = errors.Join(err, f.Close()); err != nil {
+		return errors.Join(err, os.Remove(f.Name()))
 	}
 	b.has[e.Content] = true
 	return nil
 }
 
-// A writeback writes a file of a batch. It makes the disk write a large one while the rest arrives, so that the final sync is
-// short. It uses a descriptor, because setting up an os.File takes a tenth of the time of a small file.
+// A writeback makes the disk write a large file while the rest arrives, so that the final sync is short.
 type writeback struct {
-	fd               int
-	dir              string // for errors
+	file             *os.File
 	written, started int64
 }
 
@@ -121,22 +120,11 @@ const writebackSize = 8 << 20
 
 // Write implements io.Writer.
 func (w *writeback) Write(p []byte) (int, error) {
-	for done := 0; done < len(p); {
-		n, err := unix.Write(w.fd, p[done:])
-		switch {
-		case errors.Is(err, unix.EINTR):
-			continue
-		case err != nil:
-			return done, &fs.PathError{Op: "write a file in", Path: w.dir, Err: err}
-		case n == 0:
-			return done, io.ErrShortWrite
-		}
-		done += n
-	}
-	w.written += int64(len(p))
+	n, err := w.file.Write(p)
+	w.written += int64(n)
 	if w.written-w.started >= writebackSize {
-		_ = unix.SyncFileRange(w.fd, w.started, w.written-w.started, unix.SYNC_FILE_RANGE_WRITE) // the final sync reports a failure
+		_ = unix.SyncFileRange(int(w.file.Fd()), w.started, w.written-w.started, unix.SYNC_FILE_RANGE_WRITE) // the final sync reports a failure
 		w.started = w.written
 	}
-	return len(p), nil
+	return n, err
 }
