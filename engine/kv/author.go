@@ -5,11 +5,11 @@ package kv
 
 import (
 	"encoding/json"
-	"regexp"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/undo"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // An Author is who has requested a command: its token, the client's address, the node that the client called, and the name of its run.
@@ -55,14 +55,14 @@ func shortDescription(text string) string { return Truncate(text, maxDescription
 
 const uuidBytes = 36
 
-var uuidPattern = regexp.MustCompile(`[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`)
+var uuidPattern = lazyregexp.New(`[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`)
 
 // Truncate returns the start of a text as valid UTF-8 of at most limit bytes. It splits no UUID, because the rest of a token's
 // secret could not be recognized and hidden. Replicas must agree on its result.
 func Truncate(text string, limit int) string {
 	if len(text) > limit {
 		from := max(limit-uuidBytes+1, 0)
-		if split := uuidPattern.FindStringIndex(text[from:min(len(text), limit+uuidBytes-1)]); split != nil {
+		if split := uuidPattern.Compiled().FindStringIndex(text[from:min(len(text), limit+uuidBytes-1)]); split != nil {
 			limit = from + split[0]
 		}
 		text = text[:limit]

@@ -12,7 +12,6 @@ import (
 	"net/url"
 	"path/filepath"
 	"reflect"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -20,6 +19,7 @@ import (
 	"unicode"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/bytesize"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/remotedc"
 )
@@ -32,11 +32,11 @@ type format struct {
 
 // formats are the values of the tag "is".
 var formats = map[string]format{
-	"label": {regexp.MustCompile(`^[a-z0-9]([a-z0-9_-]{0,61}[a-z0-9])?$`).MatchString,
+	"label": {lazyregexp.New(`^[a-z0-9]([a-z0-9_-]{0,61}[a-z0-9])?$`).MatchString,
 		"a name", "Use up to 63 lowercase letters, digits, dashes and underscores, with a letter or digit at both ends."},
-	"sink": {regexp.MustCompile(`^[a-z0-9][a-z0-9_-]{0,39}$`).MatchString,
+	"sink": {lazyregexp.New(`^[a-z0-9][a-z0-9_-]{0,39}$`).MatchString,
 		"a name", "Use up to 40 lowercase letters, digits, dashes and underscores."},
-	"metric": {regexp.MustCompile(`^[a-zA-Z_][a-zA-Z0-9_.-]{0,127}$`).MatchString,
+	"metric": {lazyregexp.New(`^[a-zA-Z_][a-zA-Z0-9_.-]{0,127}$`).MatchString,
 		"a prefix for metrics", "Use letters, digits, dots, dashes and underscores, starting with a letter."},
 	"rule": {func(v string) bool { return strings.HasPrefix(v, "+") || strings.HasPrefix(v, "-") },
 		"a filter rule", "Start it with + to include metrics, or with - to exclude them."},
@@ -220,7 +220,7 @@ func (s LogSink) checkAddress(at string, f format) *problem.Cause {
 }
 
 // localityRE matches KEY=VALUE pairs that are separated by commas.
-var localityRE = regexp.MustCompile(`^[^,=\s]+=[^,\s]+(,[^,=\s]+=[^,\s]+)*$`)
+var localityRE = lazyregexp.New(`^[^,=\s]+=[^,\s]+(,[^,=\s]+=[^,\s]+)*$`)
 
 func isLocality(v string) bool { return len(v) <= 256 && localityRE.MatchString(v) }
 
@@ -249,7 +249,7 @@ func (o Options) plaintextProblems() (all []*problem.Cause) {
 // Consul's limits on node metadata.
 const maxMetaPairs, maxMetaValue = 64, 512
 
-var metaKeyRE = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,128}$`)
+var metaKeyRE = lazyregexp.New(`^[a-zA-Z0-9_-]{1,128}$`)
 
 func checkNodeMeta(meta map[string]string) *problem.Cause {
 	if len(meta) > maxMetaPairs {
@@ -265,7 +265,7 @@ func checkNodeMeta(meta map[string]string) *problem.Cause {
 }
 
 var (
-	headerNameRE = regexp.MustCompile("^[a-zA-Z0-9!#$%&'*+.^_`|~-]+$")
+	headerNameRE = lazyregexp.New("^[a-zA-Z0-9!#$%&'*+.^_`|~-]+$")
 	// framingHeaders delimit or encode a response, so a fixed value would corrupt it.
 	framingHeaders = []string{"connection", "content-encoding", "content-length", "trailer", "transfer-encoding", "upgrade"}
 )

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 )
 
 // eachOption calls visit for every field of the struct v, including the fields of nested structs. The parameter at is
@@ -55,10 +56,10 @@ func (o Options) ForClient() Options {
 }
 
 // Default returns the default of the option with the given path, or "" if it has none.
-func Default(attribute string) string { return optionDefaults[attribute] }
+func Default(attribute string) string { return optionDefaults()[attribute] }
 
-var optionDefaults = func() map[string]string {
+var optionDefaults = sync.OnceValue(func() map[string]string {
 	all := map[string]string{}
 	eachOption("", reflect.ValueOf(Options{}), func(at string, tag reflect.StructTag, _ reflect.Value) { all[at] = tag.Get("default") })
 	return all
-}()
+})

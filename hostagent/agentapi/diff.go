@@ -11,12 +11,13 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lifecycle"
 )
 
-var optionLifecycles = lifecycle.Of[options.Options]()
+var optionLifecycles = sync.OnceValue(lifecycle.Of[options.Options])
 
 // Diff returns the changes between two specs, sorted by attribute. Servers and steps are compared by name, and other
 // lists by position. Reordered steps are reported as a change of "provision". The values of steps appear as Hidden,
@@ -76,7 +77,7 @@ func RestartRequired(running, inForce *Spec) []Change {
 // are not passed to the engine, or are irrelevant to a running engine, which has already drained all previous side
 // directories.
 func needsRestart(attr string) bool {
-	if option, ok := optionLifecycles.Find(attr); ok {
+	if option, ok := optionLifecycles().Find(attr); ok {
 		return !option.Reloadable
 	}
 	if attr == "wal_failover.prev_path" {

@@ -5,10 +5,10 @@ package agentapi
 
 import (
 	"encoding/base64"
-	"regexp"
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -19,7 +19,7 @@ const GossipKeySecret = "holdfast:gossip_key"
 // DNSTokenSecret is the name of the DNS token in Secrets. The agent stores it, like the gossip key.
 const DNSTokenSecret = "holdfast:dns_token"
 
-var tokenRE = regexp.MustCompile(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
+var tokenRE = lazyregexp.New(`^[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}$`)
 
 // CheckDNSToken returns an error unless token and version are both empty or both valid. The error does not contain the token.
 func CheckDNSToken(token, version string) *problem.Cause {

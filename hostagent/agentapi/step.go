@@ -6,9 +6,10 @@ package agentapi
 import (
 	"crypto/sha256"
 	"encoding/hex"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // Step is a provisioning step, which package hostagent/provision defines and validates. Exactly one of File and Shell
@@ -105,7 +106,7 @@ func values(vars map[string]string) map[string]string {
 	return all
 }
 
-var digestRE = regexp.MustCompile(`^redacted:[0-9a-f]{64}$`)
+var digestRE = lazyregexp.New(`^redacted:[0-9a-f]{64}$`)
 
 // digest returns the hash of a text that is neither empty nor such a hash, and otherwise the text.
 func digest(text string) string {

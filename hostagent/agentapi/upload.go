@@ -8,10 +8,11 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // Uploads reports whether the step has local files: a source, or scripts.
@@ -48,7 +49,7 @@ func WithoutLocalPaths(steps []Step) []Step {
 	return steps
 }
 
-var sumRE = regexp.MustCompile(`^([0-9a-f]{64})?$`)
+var sumRE = lazyregexp.New(`^([0-9a-f]{64})?$`)
 
 // changesSum reports whether a change is that of a step's SHA256, and not of a variable with that name.
 func changesSum(c Change) bool {

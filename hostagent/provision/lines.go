@@ -7,17 +7,18 @@ package provision
 
 import (
 	"bytes"
-	"regexp"
 	"strconv"
 	"strings"
 	"sync"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // lineBytes is the length beyond which a line of output is shortened.
 const lineBytes = 3000
 
 // terminalCode matches the escape sequences that set colors and move the cursor.
-var terminalCode = regexp.MustCompile(`\x1b\[[0-?]*[ -/]*[@-~]`)
+var terminalCode = lazyregexp.New(`\x1b\[[0-?]*[ -/]*[@-~]`)
 
 // lines passes a command's output on as it arrives, line by line and without secrets. A carriage return also ends a line, so
 // that a progress bar does not become one long line. Empty lines and terminal codes are dropped.

@@ -10,13 +10,13 @@ import (
 	"io/fs"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 	"unicode/utf8"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision/upload"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/retry"
 )
@@ -208,9 +208,9 @@ func (s *Step) unknown() []string {
 }
 
 var (
-	stepRE = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
-	envRE  = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`)
-	userRE = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,31}$`)
+	stepRE = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$`)
+	envRE  = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]{0,127}$`)
+	userRE = lazyregexp.New(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,31}$`)
 )
 
 // Validate reports the first invalid field. It checks only the steps, not the host. The error is an *problem.Cause.

@@ -7,12 +7,12 @@ import (
 	"cmp"
 	"fmt"
 	"io/fs"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // Host is the input for generating a host's files. Node and Systemd are required, and so is Stores except on a client
@@ -150,8 +150,8 @@ func (h Host) withDefaults() Host {
 }
 
 var (
-	userRE = regexp.MustCompile(`^[a-z_][a-z0-9_-]{0,30}$`)
-	uuidRE = regexp.MustCompile(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
+	userRE = lazyregexp.New(`^[a-z_][a-z0-9_-]{0,30}$`)
+	uuidRE = lazyregexp.New(`^[0-9a-fA-F]{8}(-[0-9a-fA-F]{4}){3}-[0-9a-fA-F]{12}$`)
 )
 
 // sandboxedDirs lists the directories that the engine's sandbox hides or replaces.

@@ -10,6 +10,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // The agent never writes or removes what this file finds.
@@ -22,8 +24,8 @@ var unitDirs = []string{
 }
 
 var (
-	execStartRE       = regexp.MustCompile(`(?m)^\s*ExecStart\s*=`)
-	environmentFileRE = regexp.MustCompile(`(?m)^\s*EnvironmentFile\s*=\s*-?(/.*?)\s*$`)
+	execStartRE       = lazyregexp.New(`(?m)^\s*ExecStart\s*=`)
+	environmentFileRE = lazyregexp.New(`(?m)^\s*EnvironmentFile\s*=\s*-?(/.*?)\s*$`)
 )
 
 // engineDropIns returns the drop-ins that apply to the engine's unit, in the order in which systemd reads them.
@@ -49,7 +51,9 @@ func matching(paths []string, re *regexp.Regexp) []string {
 
 // EngineOverrides returns the drop-ins that replace the engine's command line, on the machine whose file system is at
 // root. The last one takes effect.
-func EngineOverrides(root string) []string { return matching(engineDropIns(root), execStartRE) }
+func EngineOverrides(root string) []string {
+	return matching(engineDropIns(root), execStartRE.Compiled())
+}
 
 // ManagerEnvironment is the place of a variable that systemd passes to every service.
 const ManagerEnvironment = "the environment of systemd"
@@ -70,7 +74,7 @@ func EngineVariable(ctx context.Context, sys System, root, name string) ([]strin
 	var named []string
 	for _, path := range dropIns {
 		text, _ := os.ReadFile(path) // an unreadable file names nothing
-		for _, match := range environmentFileRE.FindAllSubmatch(text, -1) {
+		for _, match := range environmentFileRE.Compiled().FindAllSubmatch(text, -1) {
 			paths, _ := filepath.Glob(filepath.Join(root, string(match[1]))) // systemd finds nothing for an invalid pattern either
 			named = append(named, paths...)
 		}

@@ -10,10 +10,10 @@ import (
 	"flag"
 	"fmt"
 	"net/http"
-	"regexp"
 	"strconv"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/profile"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
@@ -61,7 +61,7 @@ const quotedWord = `[ =]'(?:'\\''|[^'\n])*'`
 // mentionRE matches the program's name and the next word, unless the name is the end of a path or of another name. It also
 // matches quoted strings and the quoted words of a shell, which may be data, so that their content is skipped: their last word
 // is no command.
-var mentionRE = regexp.MustCompile(`"(?:[^"\\\n]|\\.)*"|` + quotedWord + "|(^|[\\s`(])holdfast ([a-z-]+)")
+var mentionRE = lazyregexp.New(`"(?:[^"\\\n]|\\.)*"|` + quotedWord + "|(^|[\\s`(])holdfast ([a-z-]+)")
 
 // Hint returns advice in which commands start with the program's name in the profile.
 func (env *Env) Hint(text string) string {
@@ -79,7 +79,7 @@ func (env *Env) Hint(text string) string {
 }
 
 // variableRE matches the name of an environment variable, and the arguments of a command that may contain one as data.
-var variableRE = regexp.MustCompile(quotedWord + `|[\w/.-]*HOLDFAST_\w+`)
+var variableRE = lazyregexp.New(quotedWord + `|[\w/.-]*HOLDFAST_\w+`)
 
 // hintWithVariables is Hint for a text whose only data are the arguments of commands. It also uses the profile's environment variables.
 func (env *Env) hintWithVariables(text string) string {

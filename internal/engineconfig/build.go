@@ -79,7 +79,7 @@ func (f *File) newConfig() *Config {
 	if !f.EnableSyslog {
 		c.ignore("enable_syslog is not true", "syslog_facility")
 	}
-	for _, r := range table.rows {
+	for _, r := range table().rows {
 		if why := cmp.Or(r.ignored, r.role.whyIgnored(f.isClient())); why != "" {
 			c.ignore(why, r.name)
 		}

@@ -114,7 +114,7 @@ func (d *draft) resolve(s *Source, err error) bool {
 		d.dropped = append(d.dropped, keys...)
 		return true
 	}
-	reported := explained || (d.caused(e) && table.row(e.Field).standIn == nil)
+	reported := explained || (d.caused(e) && table().row(e.Field).standIn == nil)
 	if _, ok := d.bypass(s, e); !ok {
 		return false
 	}

@@ -140,7 +140,7 @@ func (c *Config) Hash() string {
 	s := *c.Spec
 	s.Log, s.ServerRules, s.Backup = agentapi.Log{}, agentapi.ServerRules{}, nil
 	s.WALFailover.PrevPaths = nil
-	s.Options = optionLifecycles.OnlyHashed(s.Options)
+	s.Options = optionLifecycles().OnlyHashed(s.Options)
 	// An engine gets these from its agent. They are not encoded, but would keep an empty Access from being omitted.
 	access := c.Access
 	access.PersistTokens = false
@@ -315,7 +315,7 @@ func (f *File) keyOf(attribute string) string {
 	case attribute == "side_disk.path":
 		return "wal_failover path"
 	}
-	for _, r := range table.rows {
+	for _, r := range table().rows {
 		if r.attribute != "" && r.attribute == attribute {
 			return r.name
 		}

@@ -56,7 +56,7 @@ type decoder struct {
 // decode merges a tree, which it changes.
 func (d *decoder) decode(tree map[string]any) {
 	d.normalize("", tree)
-	for _, r := range table.rows {
+	for _, r := range table().rows {
 		for _, former := range r.former {
 			d.rename(tree, former, r)
 		}
@@ -79,7 +79,7 @@ func (d *decoder) refuse(key, why string) {
 // HCL does too, and as in Consul, such a list must have one element. It removes a value that should be a block and is not.
 func (d *decoder) normalize(prefix string, tree map[string]any) {
 	for _, name := range slices.Sorted(maps.Keys(tree)) {
-		r := table.row(prefix + name)
+		r := table().row(prefix + name)
 		_, text := tree[name].(string)
 		if !r.isBlock() || tree[name] == nil || (text && r.kind() == reflect.String) {
 			continue
@@ -154,7 +154,7 @@ func (d *decoder) rename(tree map[string]any, former string, r *row) {
 func (d *decoder) block(prefix string, block map[string]any) {
 	d.adapt(prefix, block)
 	for _, name := range slices.Sorted(maps.Keys(block)) {
-		r := table.member(prefix, name)
+		r := table().member(prefix, name)
 		value := block[name]
 		switch {
 		case isSecurityKey(prefix + name):
@@ -180,7 +180,7 @@ func (d *decoder) block(prefix string, block map[string]any) {
 
 func (d *decoder) adapt(prefix string, block map[string]any) {
 	for _, name := range slices.Sorted(maps.Keys(block)) {
-		r := table.member(prefix, name)
+		r := table().member(prefix, name)
 		if r.adapt == nil {
 			continue
 		}
@@ -225,7 +225,7 @@ func (d *decoder) securityKey(key string, value any) {
 	blocks, _ := blocksOf(value)
 	for _, block := range blocks {
 		for _, name := range slices.Sorted(maps.Keys(block)) {
-			if r := table.member(key+".", name); r.kind() == reflect.Map { // the names in a map keep their case
+			if r := table().member(key+".", name); r.kind() == reflect.Map { // the names in a map keep their case
 				d.entries(r, name, block[name])
 				delete(block, name)
 			}
@@ -251,11 +251,11 @@ func (d *decoder) entries(r *row, name string, value any) {
 // securityValue stores one value of a security key. A value without a field, or of the wrong type, is not an error here, because
 // an engine on loopback starts with it. It goes to OtherSecurityKeys, where File.enforce finds it.
 func (d *decoder) securityValue(key string, value any) {
-	if current := table.current[key]; isSecurityKey(current) {
+	if current := table().current[key]; isSecurityKey(current) {
 		key = current
 	}
 	f := d.file
-	r := table.row(key)
+	r := table().row(key)
 	text := fmt.Sprint(value)
 	if r.index != nil && isSecurityKey(key) {
 		if err := setText(f, r, text); err == nil {

@@ -44,14 +44,14 @@ func (d *detour) load(in Input) (*Source, error) {
 
 // assume adds the stand-in for a key, and reports whether that is a change.
 func (d *detour) assume(key string) bool {
-	if table.row(key).standIn == nil || d.assumed[key] {
+	if table().row(key).standIn == nil || d.assumed[key] {
 		return false
 	}
 	if d.assumed == nil {
 		d.assumed = map[string]bool{}
 	}
 	d.assumed[key] = true
-	d.newCertificates = d.newCertificates || table.row(key).enablesTLS
+	d.newCertificates = d.newCertificates || table().row(key).enablesTLS
 	return true
 }
 
@@ -75,7 +75,7 @@ func (d *detour) explains(e *problem.Cause) bool {
 	if errors.Is(e, errPlaintext) {
 		return d.lacksTLSOr("allow_plaintext") || (e.Field == "client_addr" && d.lacks("addresses"))
 	}
-	return slices.ContainsFunc(table.rows, func(r *row) bool { return d.lacks(r.needs...) && overlap(r.name, subject(e)) })
+	return slices.ContainsFunc(table().rows, func(r *row) bool { return d.lacks(r.needs...) && overlap(r.name, subject(e)) })
 }
 
 func (d *detour) explainsUnenforced(u Unenforced) bool {
@@ -91,7 +91,7 @@ func (d *detour) explainsUnenforced(u Unenforced) bool {
 
 // lacksTLSOr is lacks for the given keys, and for those that decide whether a node has certificates.
 func (d *detour) lacksTLSOr(keys ...string) bool {
-	return d.lacks(keys...) || slices.ContainsFunc(table.rows, func(r *row) bool {
+	return d.lacks(keys...) || slices.ContainsFunc(table().rows, func(r *row) bool {
 		return r.enablesTLS && (d.lacks(r.name) || d.lacks(r.former...))
 	})
 }

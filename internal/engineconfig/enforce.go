@@ -58,17 +58,17 @@ func (f *File) enforce(c *Config, key string) {
 
 // checkOf returns the check of a key. For a key that the table does not cover, it always fails.
 func checkOf(key string) check {
-	if r := table.row(key); r.check != nil {
+	if r := table().row(key); r.check != nil {
 		return r.check
 	}
 	name := key
 	for _, block := range []string{tlsDefaults, tlsHTTPS, tlsRPC} {
 		name = strings.TrimPrefix(name, block)
 	}
-	if r := table.row(name); r.perListener {
+	if r := table().row(name); r.perListener {
 		return r.check
 	}
-	if r := table.covering(key, func(r *row) bool { return r.checkRest != nil }); r != noRow {
+	if r := table().covering(key, func(r *row) bool { return r.checkRest != nil }); r != noRow {
 		return r.checkRest
 	}
 	return never("the key is not supported", correctSpelling(key))

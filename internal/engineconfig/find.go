@@ -9,13 +9,13 @@ import (
 	"maps"
 	"net"
 	"os"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -152,7 +152,7 @@ func refuseJoin(why string) error {
 		Next: "Specify an address, a DNS name, name=host:port, or a cloud's tag, such as provider=aws tag_key=KEY tag_value=VALUE.", Field: "retry_join"}
 }
 
-var addressTemplate = regexp.MustCompile(`\{\{.*\}\}`)
+var addressTemplate = lazyregexp.New(`\{\{.*\}\}`)
 
 // shownJoin returns an entry of retry_join as the running configuration shows it. Its template need not be resolved.
 func shownJoin(entry string) string {

@@ -42,16 +42,16 @@ const (
 
 // whyUnknown returns why a key that was not decoded into a field of File is ignored.
 func (f *File) whyUnknown(key, value string) string {
-	always := table.row(key).always
+	always := table().row(key).always
 	if (always != "" && value == always) || (key == "primary_datacenter" && strings.EqualFold(value, f.Datacenter)) {
 		return alwaysSo
 	}
-	r := table.row(key)
+	r := table().row(key)
 	if r.tolerant {
 		return wrongType
 	}
-	if table.row(blockOf(key)).guard != protects { // there, a key that only starts like a known one is a misspelling
-		r = table.covering(key, func(r *row) bool { return r.unsupported != "" })
+	if table().row(blockOf(key)).guard != protects { // there, a key that only starts like a known one is a misspelling
+		r = table().covering(key, func(r *row) bool { return r.unsupported != "" })
 	}
 	return cmp.Or(r.unsupported, notKnown)
 }

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
@@ -145,7 +146,7 @@ type keyTable struct {
 	suggested []string
 }
 
-var table = newKeyTable()
+var table = sync.OnceValue(newKeyTable)
 
 // newKeyTable combines the declared rows with the tags of File and options.Options.
 func newKeyTable() *keyTable {
@@ -155,10 +156,10 @@ func newKeyTable() *keyTable {
 	}
 	t.addFields("", reflect.TypeFor[File](), []int{})
 	options, _ := reflect.TypeFor[File]().FieldByName("Options")
-	for _, o := range plainOptions {
+	for _, o := range plainOptions() {
 		t.addField(o.key, o.field.Type, slices.Concat(options.Index, o.index))
 	}
-	for _, o := range allOptions {
+	for _, o := range allOptions() {
 		if o.field.Tag.Get("on") == "servers" && t.row(o.key).role == asTagged {
 			t.add(o.key).role = serversOnly
 		}
@@ -249,12 +250,12 @@ func (t *keyTable) covering(key string, match func(*row) bool) *row {
 
 // hasGuard reports whether a key starts with the name of a row that has the guard.
 func hasGuard(key string, g guard) bool {
-	return table.covering(key, func(r *row) bool { return r.guard == g }) != noRow
+	return table().covering(key, func(r *row) bool { return r.guard == g }) != noRow
 }
 
 // isSecurityKey reports whether a key is decoded by the rules of decoder.securityKey.
 func isSecurityKey(key string) bool {
-	r := table.row(key)
+	r := table().row(key)
 	topLevelField := len(r.index) == 1 && r.kind() != reflect.Struct // these have always been decoded by their type
 	return !topLevelField && hasGuard(strings.ToLower(key), restricts)
 }

@@ -22,7 +22,7 @@ func (c *Config) omit(key, why string) {
 
 // omitTooSmall unsets the keys that are below the column least. Later steps refuse a malformed value, as Consul does.
 func (f *File) omitTooSmall(c *Config) {
-	for _, r := range table.rows {
+	for _, r := range table().rows {
 		if r.least == "" {
 			continue
 		}
@@ -59,8 +59,8 @@ func shorter(duration, least string) bool {
 func foldNames(prefix string, block map[string]any) {
 	for _, name := range slices.Sorted(maps.Keys(block)) {
 		lower := strings.ToLower(name)
-		r := table.member(prefix, lower)
-		if isSecurityKey(prefix+lower) || r == noRow && table.current[prefix+lower] == "" {
+		r := table().member(prefix, lower)
+		if isSecurityKey(prefix+lower) || r == noRow && table().current[prefix+lower] == "" {
 			continue
 		}
 		value := block[name]

@@ -35,7 +35,7 @@ func TestWhatConsulAccepts(t *testing.T) {
 		{`{"Ports": {"DNS": 53}, "Node": "b"}`, `ports { dns = 53 } node = "b"`, ""},
 		{`datacenter = "dc_"`, `datacenter = "dc_" cluster { name = "dc" }`, ""},
 	}
-	for _, r := range table.rows {
+	for _, r := range table().rows {
 		value := map[string]string{"int": "-1", "string": `"-1s"`}[r.kind().String()]
 		if r.least != "" && value != "" {
 			text := strings.ReplaceAll(r.name, ".", " { ") + " = " + value + strings.Repeat(" }", strings.Count(r.name, "."))

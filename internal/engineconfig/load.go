@@ -119,7 +119,7 @@ func (in Input) load(dropped []Key, assumed []string) *Source {
 	}
 	listed := len(s.keys)
 	for _, key := range assumed {
-		s.merge(places{name: standInSource}, treeOf(key, table.row(key).standIn), correctFile)
+		s.merge(places{name: standInSource}, treeOf(key, table().row(key).standIn), correctFile)
 	}
 	s.keys = s.keys[:listed] // stand-ins get no verdict
 	for _, tree := range in.Flags {
@@ -233,7 +233,7 @@ func (s *Source) merge(source places, tree map[string]any, next string) (unknown
 // find returns the position of a key, which may be written under a former name. It is zero if the source does not have it.
 func (p places) find(key string) textfile.Value {
 	top := blockOf(key)
-	for _, name := range slices.Concat([]string{top}, table.row(top).former) {
+	for _, name := range slices.Concat([]string{top}, table().row(top).former) {
 		if _, ok := p.keys.Find(name); ok {
 			at, _ := p.keys.Find(name + strings.TrimPrefix(key, top))
 			return at

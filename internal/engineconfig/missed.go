@@ -36,8 +36,8 @@ var (
 func (s *Source) Missed(c *Config) (all []api.Problem) {
 	var reported []*row
 	for _, k := range s.Verdicts(c) {
-		r := table.covering(currentName(k.Name), func(r *row) bool { return r != noRow })
-		forServers := c.Client != nil && table.row(blockOf(k.Name)).role == serversOnly
+		r := table().covering(currentName(k.Name), func(r *row) bool { return r != noRow })
+		forServers := c.Client != nil && table().row(blockOf(k.Name)).role == serversOnly
 		if r.missed == nil || forServers || k.Verdict != Ignored || k.Reason == alwaysSo || slices.Contains(reported, r) {
 			continue
 		}

@@ -37,7 +37,7 @@ func (c *Config) CheckSpelling() error {
 
 // isGuarded reports whether a top-level key protects data or restricts access.
 func isGuarded(name string) bool {
-	return table.row(name).guard == protects || hasGuard(name, restricts)
+	return table().row(name).guard == protects || hasGuard(name, restricts)
 }
 
 func (c *Config) misspelled(key string) {
@@ -60,7 +60,7 @@ func meant(key string) string {
 	key = withoutIndexes(key)
 	block := key[:strings.LastIndexByte(key, '.')+1]
 	var names []string
-	for _, known := range table.suggested {
+	for _, known := range table().suggested {
 		if rest, ok := strings.CutPrefix(known, block); ok {
 			name, _, _ := strings.Cut(rest, ".")
 			names = append(names, name)

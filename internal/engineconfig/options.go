@@ -10,6 +10,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lifecycle"
@@ -29,16 +30,18 @@ type option struct {
 
 var (
 	// allOptions lists every option. A block comes before the keys in it.
-	allOptions = optionsOf(reflect.TypeFor[options.Options](), "", nil)
+	allOptions = sync.OnceValue(func() []option { return optionsOf(reflect.TypeFor[options.Options](), "", nil) })
 	// plainOptions are the options that the engine reads and File has no field for.
-	plainOptions = slices.DeleteFunc(slices.Clone(allOptions), func(o option) bool {
-		return o.field.Tag.Get("on") == "agent" || slices.ContainsFunc(fileKeys, func(key string) bool {
-			return isWithin(key, o.key) || isWithin(o.key, key)
+	plainOptions = sync.OnceValue(func() []option {
+		fileKeys := fieldKeys(reflect.TypeFor[File](), "")
+		return slices.DeleteFunc(slices.Clone(allOptions()), func(o option) bool {
+			return o.field.Tag.Get("on") == "agent" || slices.ContainsFunc(fileKeys, func(key string) bool {
+				return isWithin(key, o.key) || isWithin(o.key, key)
+			})
 		})
 	})
-	fileKeys = fieldKeys(reflect.TypeFor[File](), "")
 
-	optionLifecycles = lifecycle.Of[options.Options]()
+	optionLifecycles = sync.OnceValue(lifecycle.Of[options.Options])
 )
 
 // fieldKeys returns the keys of a type's fields, nested under the given key.
@@ -60,7 +63,7 @@ func fieldKeys(t reflect.Type, key string) (all []string) {
 }
 
 // isWithin reports whether key is block or a key in it. Neither may have indexes. Unlike overlap, it does not allocate,
-// which matters because every process calls it thousands of times as it starts.
+// which matters because every engine calls it thousands of times as it starts.
 func isWithin(key, block string) bool {
 	rest, ok := strings.CutPrefix(key, block)
 	return ok && (rest == "" || rest[0] == '.')
@@ -79,14 +82,14 @@ func optionsOf(t reflect.Type, prefix string, index []int) (all []option) {
 
 // copyPlainOptions copies the plain options, and leaves the destination's other options unchanged.
 func copyPlainOptions(to *options.Options, from options.Options) {
-	for _, o := range plainOptions {
+	for _, o := range plainOptions() {
 		reflect.ValueOf(to).Elem().FieldByIndex(o.index).Set(reflect.ValueOf(from).FieldByIndex(o.index))
 	}
 }
 
 // movePlainOptions moves the plain options from one tree of keys to another.
 func movePlainOptions(to, from map[string]any) {
-	for _, o := range plainOptions {
+	for _, o := range plainOptions() {
 		moveKey(to, from, o.key)
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"encoding/json"
 	"errors"
 	"slices"
+	"sync"
 	"testing"
 
 	"github.com/google/go-cmp/cmp"
@@ -21,12 +22,14 @@ func TestPlainOptions(t *testing.T) {
 	original := plainOptions
 	t.Cleanup(func() {
 		plainOptions = original
-		table = newKeyTable()
+		table = sync.OnceValue(newKeyTable)
 	})
-	plainOptions = slices.DeleteFunc(slices.Clone(allOptions), func(o option) bool {
-		return o.key != "gossip_key_version" && o.key != "load_balancer.drain_time"
-	})
-	table = newKeyTable()
+	plainOptions = func() []option {
+		return slices.DeleteFunc(slices.Clone(allOptions()), func(o option) bool {
+			return o.key != "gossip_key_version" && o.key != "load_balancer.drain_time"
+		})
+	}
+	table = sync.OnceValue(newKeyTable)
 
 	want := options.Options{GossipKeyVersion: "2", LoadBalancer: options.LoadBalancer{HealthPort: 8502, DrainTime: "3s"}}
 	written := &File{DataDir: "/data"}

@@ -5,18 +5,18 @@ package engineconfig
 
 import (
 	"cmp"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/joinentry"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/uuids"
 )
 
 // nameOrAddress matches the characters of host names, and of addresses with a port or zone.
-var nameOrAddress = regexp.MustCompile(`^[\w.:%/=\[\]-]*$`)
+var nameOrAddress = lazyregexp.New(`^[\w.:%/=\[\]-]*$`)
 
 // checkValues is CheckPlausible for holdfast validate. It also refuses a malformed entry of retry_join, which an engine ignores
 // as Consul does.

@@ -182,7 +182,7 @@ func (s *Source) verdicts(c *Config, d *detour) []Key {
 		k.Verdict, k.Reason = Obeyed, c.whyIgnored(name)
 		if unknown {
 			k.Reason = s.File.whyUnknown(name, k.value)
-		} else if k.Reason == "" && !table.row(name).obeyed {
+		} else if k.Reason == "" && !table().row(name).obeyed {
 			k.Reason = notKnown
 			if _, secures := s.File.OtherSecurityKeys[name]; secures {
 				k.Reason = alwaysSo
@@ -249,7 +249,7 @@ func currentName(key string) string {
 	if lower := strings.ToLower(key); hasGuard(lower, restricts) {
 		key = lower
 	}
-	return cmp.Or(table.current[key], key)
+	return cmp.Or(table().current[key], key)
 }
 
 // listKeys removes the keys for which drop returns true from a tree, and returns the remaining keys that are set.
@@ -261,7 +261,7 @@ func listKeys(tree map[string]any, prefix string, drop func(key string) bool) (k
 		case drop(key):
 			delete(tree, name)
 		case nested && len(blocks) == 0:
-		case !nested || table.row(key).isWhole():
+		case !nested || table().row(key).isWhole():
 			keys = append(keys, Key{Name: key, value: fmt.Sprint(value)})
 		default:
 			for _, block := range blocks {

@@ -28,7 +28,7 @@ const (
 // secretOf returns the key of the secret that a key refers to, or the empty string.
 func secretOf(key string) string {
 	for _, suffix := range []string{fileSuffix, envSuffix} {
-		if secret, ok := strings.CutSuffix(key, suffix); ok && table.row(cmp.Or(table.current[secret], secret)).secret {
+		if secret, ok := strings.CutSuffix(key, suffix); ok && table().row(cmp.Or(table().current[secret], secret)).secret {
 			return secret
 		}
 	}

@@ -16,14 +16,14 @@ import (
 func TestRowsAreConsistent(t *testing.T) {
 	seen := map[string]bool{}
 	for _, declared := range declaredRows() {
-		r := table.row(declared.name)
+		r := table().row(declared.name)
 		for _, name := range slices.Concat([]string{r.name}, r.former) {
 			if seen[name] {
 				t.Errorf("%s is declared twice", name)
 			}
 			seen[name] = true
 		}
-		inDefinition := table.row(blockOf(r.name)).definitions != nil
+		inDefinition := table().row(blockOf(r.name)).definitions != nil
 		hasMeaning := r.typ != nil || r.obeyed || r.block || r.guard == restricts || r.guard == harmless ||
 			r.check != nil || r.unsupported != "" || r.missed != nil || inDefinition
 		joined := r.merge == appends && r.kind() == reflect.String && isSecurityKey(r.name) // see setText
@@ -33,7 +33,7 @@ func TestRowsAreConsistent(t *testing.T) {
 			"has a merge rule, but is not a list":     r.merge != 0 && r.kind() != reflect.Slice && !joined,
 			"is checked per listener without a check": r.perListener && r.check == nil,
 			"is in a block, and cannot be renamed":    len(r.former) > 0 && !isSecurityKey(r.name) && strings.Contains(r.name, "."),
-			"needs an unknown key":                    slices.ContainsFunc(r.needs, func(key string) bool { return table.row(key) == noRow }),
+			"needs an unknown key":                    slices.ContainsFunc(r.needs, func(key string) bool { return table().row(key) == noRow }),
 		} {
 			if made {
 				t.Errorf("%s %s", r.name, mistake)
@@ -46,7 +46,7 @@ func TestRowsAreConsistent(t *testing.T) {
 func TestAllTypeErrorsHaveTheirPosition(t *testing.T) {
 	var in Input
 	var want []string
-	for _, r := range table.rows {
+	for _, r := range table().rows {
 		if r.index == nil || isSecurityKey(r.name) || r.adapt != nil || r.tolerant {
 			continue
 		}

@@ -36,7 +36,7 @@ func (f *File) Values() map[string]string {
 		g.Encrypt = hex.EncodeToString(sum[:8])
 	}
 	values := agentapi.Flatten(&g)
-	for _, r := range table.rows {
+	for _, r := range table().rows {
 		if v, ok := values[r.name]; ok && r.attribute != "" {
 			values[r.attribute] = v
 			delete(values, r.name)

@@ -10,10 +10,11 @@ import (
 	"fmt"
 	"maps"
 	"net/url"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // Scheduled backups of several clusters may share a destination, so an archive's name identifies its cluster and its
@@ -52,7 +53,7 @@ func LineagePrefix(prefix, bootstrap, recovery string) string {
 	return prefix
 }
 
-var lineageInName = regexp.MustCompile(`^([0-9a-f]{8}-)?(r[0-9a-f]{8}-)?`)
+var lineageInName = lazyregexp.New(`^([0-9a-f]{8}-)?(r[0-9a-f]{8}-)?`)
 
 // StartTimeInAnyLineage is like StartTime, but accepts every lineage of a NamePrefix.
 func StartTimeInAnyLineage(prefix, name string) (begun time.Time, ok bool) {
@@ -72,7 +73,7 @@ func RequestedName(prefix string, begun time.Time) string {
 	return prefix + begun.UTC().Format(timeOfRequest) + Suffix
 }
 
-var requestedInName = regexp.MustCompile(`T\d{6}\.\d{3}Z\.snap(\.age)?$`)
+var requestedInName = lazyregexp.New(`T\d{6}\.\d{3}Z\.snap(\.age)?$`)
 
 // IsRequested reports whether a name comes from RequestedName.
 func IsRequested(name string) bool { return requestedInName.MatchString(name) }
@@ -104,7 +105,7 @@ var (
 const ClockSkew = 10 * time.Minute
 
 // recoveryInName matches the part of a name that changes with a recovery.
-var recoveryInName = regexp.MustCompile(`r[0-9a-f]{8}-$`)
+var recoveryInName = lazyregexp.New(`r[0-9a-f]{8}-$`)
 
 // Candidates returns the names of scheduled backups in the order in which a restore tries them: newest first, and those
 // from the future last. It fails unless all are of one bootstrap of one cluster, because the newest of several may be

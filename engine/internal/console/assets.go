@@ -11,6 +11,7 @@ import (
 	"io/fs"
 	"path"
 	"strings"
+	"sync"
 	"text/template"
 )
 
@@ -39,11 +40,13 @@ var mimeTypes = map[string]string{
 	".svg": "image/svg+xml",
 }
 
-// assets and assetsByURL index the assets by name and by URL path.
-var assets, assetsByURL = loadAssets()
+// assetIndex has the assets by name and by URL path.
+type assetIndex struct{ byName, byURL map[string]*asset }
 
-func loadAssets() (byName, byURL map[string]*asset) {
-	byName, byURL = make(map[string]*asset), make(map[string]*asset)
+var assets = sync.OnceValue(loadAssets)
+
+func loadAssets() assetIndex {
+	byName, byURL := make(map[string]*asset), make(map[string]*asset)
 	err := fs.WalkDir(assetFiles, "assets", func(file string, d fs.DirEntry, err error) error {
 		mime := mimeTypes[path.Ext(file)]
 		if err != nil || d.IsDir() || mime == "" {
@@ -63,15 +66,15 @@ func loadAssets() (byName, byURL map[string]*asset) {
 	if err != nil {
 		panic(err) // the files are part of the binary
 	}
-	return byName, byURL
+	return assetIndex{byName, byURL}
 }
 
-// appPage is the application's only page, with the URLs of the assets.
-var appPage = func() []byte {
+// appPage returns the application's only page, with the URLs of the assets.
+var appPage = sync.OnceValue(func() []byte {
 	var b bytes.Buffer
-	url := func(name string) string { return assets[name].url }
+	url := func(name string) string { return assets().byName[name].url }
 	if err := template.Must(template.New("").Funcs(template.FuncMap{"asset": url}).Parse(appTemplate)).Execute(&b, nil); err != nil {
 		panic(err) // the files are part of the binary
 	}
 	return b.Bytes()
-}()
+})

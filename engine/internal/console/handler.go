@@ -31,7 +31,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 	}
 	switch r.URL.Path {
 	case "/ui", "/ui/node": // router.js turns the second into a route
-		respond(w, "text/html; charset=utf-8", appPage)
+		respond(w, "text/html; charset=utf-8", appPage())
 	case "/ui/":
 		http.Redirect(w, r, "/ui", http.StatusMovedPermanently)
 	case "/ui/data":
@@ -39,7 +39,7 @@ func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
 			c.data(w, r)
 		}
 	default:
-		a := assetsByURL[r.URL.Path]
+		a := assets().byURL[r.URL.Path]
 		if a == nil {
 			c.redirect(w, r)
 			return

@@ -19,13 +19,13 @@ package iotimeout
 
 import (
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/shell"
 )
 
@@ -99,7 +99,7 @@ func command(disks []Disk) string {
 }
 
 // unsafe matches what cannot be part of a pattern in a quoted rule. The device chooses its model's name.
-var unsafe = regexp.MustCompile(`[^A-Za-z0-9._-]+`)
+var unsafe = lazyregexp.New(`[^A-Za-z0-9._-]+`)
 
 func rule(d Disk) string {
 	// NVMe gets the maximum, as AWS and Google recommend. The SCSI layer multiplies the value, which must not overflow.

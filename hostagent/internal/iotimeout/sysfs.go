@@ -6,10 +6,11 @@ package iotimeout
 import (
 	"io/fs"
 	"path"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 const driverNVMe = "nvme"
@@ -25,10 +26,10 @@ type Disk struct {
 
 var (
 	// The end of a disk's path in sysfs. The first group is its controller.
-	nvmePath = regexp.MustCompile(`/nvme/(nvme\d+)/[^/]+$`)
-	scsiPath = regexp.MustCompile(`/(host\d+)/.+/block/[^/]+$`)
+	nvmePath = lazyregexp.New(`/nvme/(nvme\d+)/[^/]+$`)
+	scsiPath = lazyregexp.New(`/(host\d+)/.+/block/[^/]+$`)
 	// redundantLevel matches the md arrays that continue without a disk.
-	redundantLevel = regexp.MustCompile(`^raid[1-9]`)
+	redundantLevel = lazyregexp.New(`^raid[1-9]`)
 )
 
 // Disks returns the disks below the block device with a number such as "259:1", through partitions and stacked devices.

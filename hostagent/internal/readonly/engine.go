@@ -10,7 +10,6 @@ import (
 	"io"
 	"net/http"
 	"net/url"
-	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -18,6 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // engineTimeout limits one request to the engine. Observers cannot send blocking queries.
@@ -42,23 +42,23 @@ func as[T any](redact func(*T)) filter {
 
 // engineRoutes are the reads of the engine that observers may make.
 var engineRoutes = []struct {
-	path *regexp.Regexp
+	path *lazyregexp.Regexp
 	keep filter
 }{
-	{regexp.MustCompile(`^/_status/stores$`), as(func(s *api.NodeStores) { s.Config, s.Problems = nil, health.Public(s.Problems) })},
-	{regexp.MustCompile(`^/v1/operator/settings$`), as[api.Settings](nil)},
-	{regexp.MustCompile(`^/v1/operator/level$`), as[api.Level](nil)},
-	{regexp.MustCompile(`^/v1/operator/setup$`), as[api.Setup](nil)},
-	{regexp.MustCompile(`^/v1/acl/policy/([\w-]+|name/[\w-]+(/[\w-]*)?)$`), as[api.ACLPolicy](nil)},
-	{regexp.MustCompile(`^/v1/acl/role/(name/)?[\w-]+$`), as[api.ACLRole](nil)},
-	{regexp.MustCompile(`^/v1/acl/binding-rule/[\w-]+$`), as[api.ACLBindingRule](nil)},
-	{regexp.MustCompile(`^/v1/acl/token/[[:xdigit:]-]{36}$`), as(func(t *api.ACLToken) { t.SecretID, t.Hash = "", "" })},
-	{regexp.MustCompile(`^/v1/acl/auth-method/[\w-]+$`), as(func(m *api.ACLAuthMethod) {
+	{lazyregexp.New(`^/_status/stores$`), as(func(s *api.NodeStores) { s.Config, s.Problems = nil, health.Public(s.Problems) })},
+	{lazyregexp.New(`^/v1/operator/settings$`), as[api.Settings](nil)},
+	{lazyregexp.New(`^/v1/operator/level$`), as[api.Level](nil)},
+	{lazyregexp.New(`^/v1/operator/setup$`), as[api.Setup](nil)},
+	{lazyregexp.New(`^/v1/acl/policy/([\w-]+|name/[\w-]+(/[\w-]*)?)$`), as[api.ACLPolicy](nil)},
+	{lazyregexp.New(`^/v1/acl/role/(name/)?[\w-]+$`), as[api.ACLRole](nil)},
+	{lazyregexp.New(`^/v1/acl/binding-rule/[\w-]+$`), as[api.ACLBindingRule](nil)},
+	{lazyregexp.New(`^/v1/acl/token/[[:xdigit:]-]{36}$`), as(func(t *api.ACLToken) { t.SecretID, t.Hash = "", "" })},
+	{lazyregexp.New(`^/v1/acl/auth-method/[\w-]+$`), as(func(m *api.ACLAuthMethod) {
 		if m.Type != api.AuthMethodJWT { // only that type is configured with public values alone
 			m.Config = nil
 		}
 	})},
-	{regexp.MustCompile(`(?s)^/v1/kv/.+$`), as(func(pairs *[]api.KVPair) {
+	{lazyregexp.New(`(?s)^/v1/kv/.+$`), as(func(pairs *[]api.KVPair) {
 		for i, p := range *pairs {
 			(*pairs)[i] = api.KVPair{Key: p.Key, Flags: p.Flags, CreateIndex: p.CreateIndex, ModifyIndex: p.ModifyIndex}
 		}

@@ -11,7 +11,6 @@ import (
 	"fmt"
 	"io"
 	"net/http"
-	"regexp"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -20,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/command"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/backupcrypt"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // Destination holds the flags that locate scheduled backups.
@@ -138,7 +138,7 @@ func placeOf(ctx context.Context, c *api.Client) (place, error) {
 }
 
 // recoveryInName matches the part of a backup's name that changes with a recovery.
-var recoveryInName = regexp.MustCompile(`-r[0-9a-f]{8}$`)
+var recoveryInName = lazyregexp.New(`-r[0-9a-f]{8}$`)
 
 // Latest returns the name of the newest backup, which is the first in all. It fails unless all backups come from the
 // same bootstrap of one cluster, because after a total loss the newest backup may be that of an empty cluster.

@@ -7,12 +7,12 @@ import (
 	"cmp"
 	"fmt"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/migrateproto"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/shell"
@@ -117,7 +117,7 @@ func staleVersions(source, target objects, c *consent) (all []Widening) {
 	return all
 }
 
-var bindVariable = regexp.MustCompile(`\$\{[^}]*\}`)
+var bindVariable = lazyregexp.New(`\$\{[^}]*\}`)
 
 // widerLogins finds auth methods whose logins would lack a binding that restricts them. Binding rules refer to roles and policies
 // by name, so a login succeeds without those that were skipped.

@@ -12,9 +12,10 @@ import (
 	"io"
 	"net/http"
 	"net/http/httputil"
-	"regexp"
 	"strconv"
 	"sync"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // Every user of this machine and every web page can connect to a loopback port, and a cluster without ACLs serves any client that
@@ -39,7 +40,7 @@ const (
 )
 
 // staticPath matches the paths that have no data of the cluster.
-var staticPath = regexp.MustCompile(`^/ui(/node|/assets/\w[\w.-]*)?$`)
+var staticPath = lazyregexp.New(`^/ui(/node|/assets/\w[\w.-]*)?$`)
 
 // gate is the handler of the loopback port.
 type gate struct {

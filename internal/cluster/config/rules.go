@@ -9,7 +9,6 @@ import (
 	"fmt"
 	"net/netip"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/bytesize"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -34,7 +34,7 @@ type Rule func(value string) *problem.Error
 // "[]" stands for the elements of a list, and an empty list is checked as an empty string. The rules of engine options are
 // in their struct tags instead.
 var rules = map[string]Rule{
-	"Document.name":            matches("cluster name", `^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`, "not a DNS label", "Use up to 63 letters, digits and dashes, starting and ending with a letter or digit."),
+	"Document.name":            matches("cluster name", lazyregexp.New(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`), "not a DNS label", "Use up to 63 letters, digits and dashes, starting and ending with a letter or digit."),
 	"Document.stores":          NotEmpty,
 	"Document.http_hosts[]":    Is("host", "Write the name that clients use, without scheme and port: kv.example.com.", agentapi.CheckHTTPHost),
 	"Local.directory":          absolutePath,
@@ -48,12 +48,12 @@ var rules = map[string]Rule{
 	"Node.host_keys[]":     hostKey,
 	"Node.instance_id":     Is("instance ID", "Specify an ID that changes when the machine is replaced: id of aws_instance, or virtual_machine_id of azurerm_linux_virtual_machine.", spec.CheckInstanceID),
 
-	"Match.link":          matches("link", `^/dev/.*[^/]$`, "not a path in /dev", "Specify the whole path, such as /dev/disk/azure/scsi1/lun0."),
-	"Match.ebs_volume_id": matches("volume ID", `^vol-[0-9a-f]+$`, "not the ID of an EBS volume", "Specify id of aws_ebs_volume, such as vol-0123456789abcdef0."),
+	"Match.link":          matches("link", lazyregexp.New(`^/dev/.*[^/]$`), "not a path in /dev", "Specify the whole path, such as /dev/disk/azure/scsi1/lun0."),
+	"Match.ebs_volume_id": matches("volume ID", lazyregexp.New(`^vol-[0-9a-f]+$`), "not the ID of an EBS volume", "Specify id of aws_ebs_volume, such as vol-0123456789abcdef0."),
 	"Match.azure_lun":     between(0, 255),
 
 	"Store.filesystem": oneOf(spec.Ext4, spec.XFS),
-	"Store.attrs[]":    matches("store attribute", `^[^,:= \t\n]+$`, "not one word", "Use words without spaces and without , : =."),
+	"Store.attrs[]":    matches("store attribute", lazyregexp.New(`^[^,:= \t\n]+$`), "not one word", "Use words without spaces and without , : =."),
 	"Disk.size_gb":     between(1, 64<<10), // a data disk: the side disk has sideDiskSize
 	"Disk.type":        DiskKind,
 	"Disk.iops":        positive, "Disk.throughput": positive, "Match.size_bytes": positive,
@@ -100,7 +100,7 @@ var (
 	// KMSKey accepts a Cloud KMS key.
 	KMSKey = Is("key", "Specify it as projects/PROJECT/locations/LOCATION/keyRings/RING/cryptoKeys/KEY.", machines.CheckKey)
 	// Zone, MachineType and DiskKind accept the name or the link of a zone, a machine type and a disk type.
-	Zone        = after(machines.Zone, matches("zone", `^[a-z]+-[a-z]+[0-9]+-[a-z]$`, "not a valid zone name", "Specify a zone name, such as us-east4-a; gcloud compute zones list prints them."))
+	Zone        = after(machines.Zone, matches("zone", lazyregexp.New(`^[a-z]+-[a-z]+[0-9]+-[a-z]$`), "not a valid zone name", "Specify a zone name, such as us-east4-a; gcloud compute zones list prints them."))
 	MachineType = after(machines.MachineType, CloudName("machine type"))
 	SSHVia      = oneOf(string(machines.ViaIAP), string(machines.ViaExternal), string(machines.ViaJump), string(machines.ViaInternal))
 	DiskKind    = after(machines.DiskType, CloudName("type of a disk"))
@@ -110,7 +110,7 @@ var (
 		return value == "" || value == machines.DefaultAccount || machines.IsEmail(value)
 	}))
 	// StorageLocation is where an image is stored.
-	StorageLocation = matches("storage location", `^(asia|eu|us|[a-z]+-[a-z]+[0-9]+)$`, "neither a region nor a multi-region", "Specify a region such as us-east4, or one of asia, eu and us.")
+	StorageLocation = matches("storage location", lazyregexp.New(`^(asia|eu|us|[a-z]+-[a-z]+[0-9]+)$`), "neither a region nor a multi-region", "Specify a region such as us-east4, or one of asia, eu and us.")
 )
 
 var (
@@ -121,7 +121,7 @@ var (
 		n, err := bytesize.Parse(value)
 		return err == nil && n > 0
 	})
-	exactVersion     = matches("version", `^(0|[1-9]\d*)\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`, "not an exact version", "Write it as holdfast version prints it.")
+	exactVersion     = matches("version", lazyregexp.New(`^(0|[1-9]\d*)\.\d+\.\d+(-[0-9A-Za-z.-]+)?$`), "not an exact version", "Write it as holdfast version prints it.")
 	supportedVersion = holds("version", fmt.Sprintf("older than %v, the oldest release that this version can manage", build.Previous),
 		fmt.Sprintf("Pin %v or later. To stay on the older release, keep using its provider or its holdfast cluster.", build.Previous),
 		func(value string) bool { return !build.VersionTooOld(value) })
@@ -143,7 +143,7 @@ var (
 )
 
 // dsaLine matches a line of authorized_keys with a DSA key, which package ssh cannot parse. The machine may accept it.
-var dsaLine = regexp.MustCompile(`(^|\s)ssh-dss\s+AAAAB3NzaC1kc3M[0-9A-Za-z+/]+=*(\s|$)`)
+var dsaLine = lazyregexp.New(`(^|\s)ssh-dss\s+AAAAB3NzaC1kc3M[0-9A-Za-z+/]+=*(\s|$)`)
 
 // binaryVersion accepts a version that a cluster can be pinned to.
 func binaryVersion(value string) *problem.Error {
@@ -152,7 +152,7 @@ func binaryVersion(value string) *problem.Error {
 
 // CloudName accepts a Compute Engine resource name. of is the kind of resource, for the error message.
 func CloudName(of string) Rule {
-	return matches(of, `^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`,
+	return matches(of, lazyregexp.New(`^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`),
 		"not a valid Compute Engine name: up to 63 lower-case letters, digits and hyphens, starting with a letter", "Write it as gcloud prints it.")
 }
 
@@ -182,8 +182,8 @@ func holds(what, otherwise, next string, valid func(string) bool) Rule {
 	})
 }
 
-func matches(what, pattern, otherwise, next string) Rule {
-	return holds(what, otherwise, next, regexp.MustCompile(pattern).MatchString)
+func matches(what string, pattern *lazyregexp.Regexp, otherwise, next string) Rule {
+	return holds(what, otherwise, next, pattern.MatchString)
 }
 
 func oneOf(choices ...string) Rule {

@@ -4,13 +4,15 @@
 package plan
 
 import (
+	"sync"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lifecycle"
 )
 
-var optionLifecycles = lifecycle.Of[options.Options]()
+var optionLifecycles = sync.OnceValue(lifecycle.Of[options.Options])
 
 // unsupportedOptions returns the attributes that are set in options, and that a binary of the given release lacks.
 func unsupportedOptions(table lifecycle.Table[options.Options], binary build.Release, options options.Options) []string {
@@ -28,6 +30,6 @@ func unsupportedOptions(table lifecycle.Table[options.Options], binary build.Rel
 
 // neverRestarts reports whether an attribute is an option that changes without a restart.
 func neverRestarts(attribute string) bool {
-	option, ok := optionLifecycles.Find(attribute)
+	option, ok := optionLifecycles().Find(attribute)
 	return ok && option.Reloadable
 }

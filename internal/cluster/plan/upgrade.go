@@ -97,7 +97,7 @@ const uploadsSince build.Release = 8
 // lackedBy lists the parts of a configuration that a binary does not support. Its agent would refuse them in a new spec, but
 // ignore them in the stored one. An attribute that is not an option, and that the previous release lacks, is added here.
 func lackedBy(binary build.Support, want spec.Cluster) (lacks []string) {
-	if options := unsupportedOptions(optionLifecycles, binary.Release, want.Options); len(options) > 0 {
+	if options := unsupportedOptions(optionLifecycles(), binary.Release, want.Options); len(options) > 0 {
 		lacks = append(lacks, "it does not support "+strings.Join(options, ", "))
 	}
 	return append(lacks, lackedSteps(binary, want)...)

@@ -76,7 +76,7 @@ func TestCheckBinary(t *testing.T) {
 }
 
 func TestUnsupportedOptions(t *testing.T) {
-	table := slices.Clone(optionLifecycles)
+	table := slices.Clone(optionLifecycles())
 	for i, o := range table {
 		if o.Key == "check_update_interval" {
 			table[i].Since = build.Current

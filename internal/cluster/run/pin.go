@@ -11,13 +11,13 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/plan"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/spec"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/build"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // BuildOf identifies the binary at path. It returns the zero Build if the file cannot be read.
@@ -73,7 +73,7 @@ func (b Binaries) onDisks(ctx context.Context) plan.Installed {
 	return plan.Installed{Servers: found}
 }
 
-var sumRE = regexp.MustCompile(`^[0-9a-f]{64}$`)
+var sumRE = lazyregexp.New(`^[0-9a-f]{64}$`)
 
 // obtain returns the path of a file with the given SHA-256 sum.
 func (b Binaries) obtain(ctx context.Context, sum string) (string, error) {

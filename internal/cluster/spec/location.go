@@ -12,13 +12,14 @@ import (
 	"net"
 	"net/netip"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"golang.org/x/crypto/ssh"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // Location is where a cluster is: a local directory, machines reached over SSH, or a Google Cloud project. It contains
@@ -221,7 +222,7 @@ func parseMachine(text string) (Machine, error) {
 }
 
 // pinRE matches a host key in a location, including the delimiter that follows it.
-var pinRE = regexp.MustCompile(`^#(?:[a-z0-9-]+:)?SHA256:[A-Za-z0-9+/]{43}(?:[,#]|$)`)
+var pinRE = lazyregexp.New(`^#(?:[a-z0-9-]+:)?SHA256:[A-Za-z0-9+/]{43}(?:[,#]|$)`)
 
 // CutLocation splits LOCATION#REST. ok is false if REST is missing or empty.
 func CutLocation(text string) (location, rest string, ok bool) {
@@ -236,13 +237,13 @@ func CutLocation(text string) (location, rest string, ok bool) {
 
 var (
 	// A project ID may be prefixed with its domain.
-	projectRE = regexp.MustCompile(`^([a-z0-9.-]+:)?[a-z][a-z0-9-]{4,28}[a-z0-9]$`)
-	clusterRE = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	projectRE = lazyregexp.New(`^([a-z0-9.-]+:)?[a-z][a-z0-9-]{4,28}[a-z0-9]$`)
+	clusterRE = lazyregexp.New(`^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
 
-	nodeRE     = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
-	instanceRE = regexp.MustCompile(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`)
-	userRE     = regexp.MustCompile(`^[^\s,/#\x00-\x1f]+$`)
-	hostRE     = regexp.MustCompile(`^[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?)*$`)
+	nodeRE     = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	instanceRE = lazyregexp.New(`^[A-Za-z0-9][A-Za-z0-9._-]{0,127}$`)
+	userRE     = lazyregexp.New(`^[^\s,/#\x00-\x1f]+$`)
+	hostRE     = lazyregexp.New(`^[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?(\.[A-Za-z0-9]([A-Za-z0-9_-]*[A-Za-z0-9])?)*$`)
 )
 
 // Errors for the parts of a location. Each completes the sentence "… is".

@@ -104,7 +104,7 @@ func planUnconfigured(ctx context.Context, m, was *model.Cluster, resp *resource
 		Next: "Check that the nodes, stores, ports, settings, failover mode and retention of backups are those that the cluster had."}))
 	planInstances(m, nil)
 	m.Location, m.CACertificate = types.StringUnknown(), types.StringUnknown()
-	m.Endpoints, m.Effective = types.MapUnknown(types.StringType), types.MapUnknown(model.EffectiveType.ElemType)
+	m.Endpoints, m.Effective = types.MapUnknown(types.StringType), types.MapUnknown(model.EffectiveType().ElemType)
 	m.ReadyNodes, m.Pending, m.PlannedOperations = types.ListUnknown(types.StringType), types.ListUnknown(types.StringType), types.ListUnknown(types.StringType)
 	if want, known := m.Desired(ctx, ds); known {
 		ops := plan.Reinstalls(want)

@@ -6,7 +6,6 @@ package cluster
 import (
 	"context"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -18,12 +17,13 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/imported"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/cluster/model"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/diags"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/settings"
 )
 
 // projectClusterRE matches PROJECT/CLUSTER, the short import ID of a Compute Engine cluster.
-var projectClusterRE = regexp.MustCompile(`^[a-z0-9.:-]+/[a-z0-9-]+$`)
+var projectClusterRE = lazyregexp.New(`^[a-z0-9.:-]+/[a-z0-9-]+$`)
 
 // ImportState implements resource.ResourceWithImportState. It builds the whole state from the platform, the agents'
 // specs and the engines' settings.
@@ -72,7 +72,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 		mine.save(ctx, resp.Private, &resp.Diagnostics)
 	}
 	set("deletion_protection", protected)
-	set("effective", types.MapValueMust(model.EffectiveType.ElemType, nil))
+	set("effective", types.MapValueMust(model.EffectiveType().ElemType, nil))
 	set("pending", []string{})
 	set("endpoints", map[string]string{})
 	set("ready_nodes", []string{})

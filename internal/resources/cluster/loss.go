@@ -96,7 +96,7 @@ func (r *Resource) planRebuild(ctx context.Context, config tfsdk.Config, c chang
 	}
 	r.env.Changes.Add(c.ID, env.ServerChange{Shared: plan.SharedOf(c.Want.Options)}) // the new servers have a new CA
 	planInstances(m, nil)
-	m.Endpoints, m.Effective = types.MapUnknown(types.StringType), types.MapUnknown(model.EffectiveType.ElemType)
+	m.Endpoints, m.Effective = types.MapUnknown(types.StringType), types.MapUnknown(model.EffectiveType().ElemType)
 	m.CACertificate = types.StringUnknown()
 	m.ReadyNodes, m.Pending, m.PlannedOperations = types.ListUnknown(types.StringType), types.ListUnknown(types.StringType), types.ListUnknown(types.StringType)
 	diags.Report(plan.Findings{Errors: plan.Certain(plan.Refusals(old, want, nil), c.Unknown)}, ds)

@@ -83,7 +83,7 @@ func planReplacement(m *model.Cluster, resp *resource.ModifyPlanResponse) {
 	m.ID, m.Location, m.Endpoints = types.StringUnknown(), types.StringUnknown(), types.MapUnknown(types.StringType)
 	m.ReadyNodes, m.Pending, m.PlannedOperations = types.ListUnknown(types.StringType), types.ListUnknown(types.StringType), types.ListUnknown(types.StringType)
 	planInstances(m, nil)
-	m.Effective, m.CACertificate = types.MapUnknown(model.EffectiveType.ElemType), types.StringUnknown()
+	m.Effective, m.CACertificate = types.MapUnknown(model.EffectiveType().ElemType), types.StringUnknown()
 	resp.RequiresReplace = append(resp.RequiresReplace, path.Root("id"))
 }
 

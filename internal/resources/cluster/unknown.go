@@ -36,7 +36,7 @@ func hideUncertain(ctx context.Context, m, was *model.Cluster, u plan.Update, ds
 	}
 	if m.Nodes.IsUnknown() {
 		m.Endpoints = types.MapUnknown(types.StringType)
-		m.Effective = types.MapUnknown(model.EffectiveType.ElemType)
+		m.Effective = types.MapUnknown(model.EffectiveType().ElemType)
 		return
 	}
 	names := slices.Sorted(maps.Keys(m.Nodes.Elements()))

@@ -6,7 +6,6 @@ package kvprefix
 import (
 	"context"
 	"fmt"
-	"regexp"
 
 	"github.com/hashicorp/terraform-plugin-framework-validators/mapvalidator"
 	"github.com/hashicorp/terraform-plugin-framework-validators/stringvalidator"
@@ -22,6 +21,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/env"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/keys"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/resources/kvdata"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 const (
@@ -32,7 +32,7 @@ const (
 )
 
 // A prefix ends with a slash, because "app" would also own the keys below "apple/".
-var prefixPattern = regexp.MustCompile(`^[^/].*/$`)
+var prefixPattern = lazyregexp.New(`^[^/].*/$`)
 
 const prefixRule = "must end with a slash, and must not start with one"
 
@@ -89,7 +89,7 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 				MarkdownDescription: "The partition that holds the keys. Default `default`. A change deletes them in one and writes them in the other.",
 			},
 			"prefix": schema.StringAttribute{
-				Required: true, PlanModifiers: replace, Validators: []validator.String{stringvalidator.RegexMatches(prefixPattern, prefixRule)},
+				Required: true, PlanModifiers: replace, Validators: []validator.String{stringvalidator.RegexMatches(prefixPattern.Compiled(), prefixRule)},
 				MarkdownDescription: "The prefix, which ends with a slash: `orders/config/`. A change deletes the old keys and writes the new ones.",
 			},
 			"values": schema.MapAttribute{

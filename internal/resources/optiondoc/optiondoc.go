@@ -8,11 +8,12 @@ package optiondoc
 import (
 	"fmt"
 	"reflect"
-	"regexp"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
-var quotedRE = regexp.MustCompile(`\B'([^']+)'\B`) // an apostrophe follows a letter
+var quotedRE = lazyregexp.New(`\B'([^']+)'\B`) // an apostrophe follows a letter
 
 // Describe returns Markdown with the meaning of an option, its allowed values and its default.
 func Describe(tag reflect.StructTag) string {

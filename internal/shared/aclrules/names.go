@@ -5,21 +5,25 @@ package aclrules
 
 import (
 	"errors"
-	"regexp"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // BuiltinPrefix starts the names of templates and of the newer built-in policies.
 const BuiltinPrefix = "builtin/"
 
-const maxPolicyName = 128
+const (
+	maxPolicyName = 128
+	maxMethodName = 128
+	maxName       = 256
+)
 
 var (
-	policyRE   = regexp.MustCompile(`^[A-Za-z0-9_-]+(/[A-Za-z0-9_-]*)?$`)
-	roleRE     = regexp.MustCompile(`^[A-Za-z0-9_-]{1,256}$`)
-	methodRE   = regexp.MustCompile(`^[A-Za-z0-9_-]{1,128}$`)
-	identityRE = regexp.MustCompile(`^[a-z0-9]([a-z0-9_-]{0,254}[a-z0-9])?$`)
-	gatewayRE  = regexp.MustCompile(`^[A-Za-z0-9_.-]{1,256}$`)
+	policyRE   = lazyregexp.New(`^[A-Za-z0-9_-]+(/[A-Za-z0-9_-]*)?$`)
+	wordRE     = lazyregexp.New(`^[A-Za-z0-9_-]+$`)
+	identityRE = lazyregexp.New(`^[a-z0-9]([a-z0-9_-]*[a-z0-9])?$`)
+	gatewayRE  = lazyregexp.New(`^[A-Za-z0-9_.-]+$`)
 )
 
 // A NameCheck returns nil for a valid name. Its error describes the valid names, and starts with "must".
@@ -47,19 +51,19 @@ func CheckPolicyName(name string) error {
 
 // CheckRoleName is the NameCheck for a role.
 func CheckRoleName(name string) error {
-	return require(roleRE.MatchString(name), "have 1 to 256 letters, digits, - and _")
+	return require(len(name) <= maxName && wordRE.MatchString(name), "have 1 to 256 letters, digits, - and _")
 }
 
 // CheckMethodName is the NameCheck for an auth method.
 func CheckMethodName(name string) error {
-	return require(methodRE.MatchString(name), "have 1 to 128 letters, digits, - and _")
+	return require(len(name) <= maxMethodName && wordRE.MatchString(name), "have 1 to 128 letters, digits, - and _")
 }
 
 // CheckIdentityName is the NameCheck for the service or node that a binding rule or a template grants.
 func CheckIdentityName(name string) error {
-	return require(identityRE.MatchString(name), "have 1 to 256 lowercase letters, digits, - and _, and start and end with a letter or digit")
+	return require(len(name) <= maxName && identityRE.MatchString(name), "have 1 to 256 lowercase letters, digits, - and _, and start and end with a letter or digit")
 }
 
 func checkGatewayName(name string) error {
-	return require(gatewayRE.MatchString(name), "have 1 to 256 letters, digits, dots, - and _")
+	return require(len(name) <= maxName && gatewayRE.MatchString(name), "have 1 to 256 letters, digits, dots, - and _")
 }

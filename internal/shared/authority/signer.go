@@ -11,12 +11,12 @@ import (
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/enrollproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 const (
@@ -93,7 +93,7 @@ func (s *Signer) Sign(pub crypto.PublicKey, node string, hosts []string, now tim
 	return x509.CreateCertificate(rand.Reader, template, s.Cert, pub, s.Key)
 }
 
-var dnsName = regexp.MustCompile(`^(\*\.)?[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$`)
+var dnsName = lazyregexp.New(`^(\*\.)?[a-z0-9_-]{1,63}(\.[a-z0-9_-]{1,63})*$`)
 
 // permits reports whether a DNS name is valid and matches no excluded name. Otherwise the whole certificate would be invalid.
 func (a Authority) permits(name string) bool {

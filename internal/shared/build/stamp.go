@@ -7,15 +7,16 @@ import (
 	"bytes"
 	"debug/buildinfo"
 	"os"
-	"regexp"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // stamp makes the version readable from a binary's file, which may be for another platform. Go's build information does
 // not help, because -trimpath omits the linker's flags from it. A release sets the stamp with -X.
 var stamp = "holdfast-version:" + development + ";"
 
-var stampRE = regexp.MustCompile(`holdfast-version:([0-9A-Za-z.+-]{1,64});`)
+var stampRE = lazyregexp.New(`holdfast-version:([0-9A-Za-z.+-]{1,64});`)
 
 // VersionOf returns the version of the binary at path without running it, or "" if it is not recognized.
 func VersionOf(path string) string {
@@ -41,7 +42,7 @@ func VersionIn(content []byte) string {
 
 // stamped returns the version in a stamp that the linker has set. found is also true for the default stamp.
 func stamped(content []byte) (linked string, found bool) {
-	for _, match := range stampRE.FindAllSubmatch(content, -1) {
+	for _, match := range stampRE.Compiled().FindAllSubmatch(content, -1) {
 		found = true
 		if version := string(match[1]); version != development {
 			linked = version

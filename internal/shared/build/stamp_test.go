@@ -16,7 +16,7 @@ func TestVersionOf(t *testing.T) {
 	if got := VersionOf(self); got != Version("") {
 		t.Errorf("the file has version %q, the process %q", got, Version(""))
 	}
-	prefix, _ := stampRE.LiteralPrefix() // a literal stamp would be found in this test's binary
+	prefix, _ := stampRE.Compiled().LiteralPrefix() // a literal stamp would be found in this test's binary
 	for content, want := range map[string]string{
 		"#!/bin/sh":                    "",
 		prefix + "1.2.3-rc.1;" + stamp: "1.2.3-rc.1",

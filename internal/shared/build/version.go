@@ -6,10 +6,10 @@ package build
 
 import (
 	"cmp"
-	"regexp"
 	"runtime/debug"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/shell"
 )
 
@@ -17,7 +17,7 @@ import (
 const development = "0.7.0-dev"
 
 // untagged matches the module version of a commit without a tag, or of a modified checkout.
-var untagged = regexp.MustCompile(`\d{14}-[0-9a-f]{12}$|\+dirty$`)
+var untagged = lazyregexp.New(`\d{14}-[0-9a-f]{12}$|\+dirty$`)
 
 // Version returns the version that the linker set. Without one, it returns the tag that was built, as by
 // `go install MODULE@VERSION`, or else the development version.

@@ -6,17 +6,15 @@
 package freeform
 
 import (
-	"regexp"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // plan.TestEveryTextIsClassified fails for a new attribute.
-var attributes = regexp.MustCompile(`^(` + strings.Join([]string{
-	`node_meta\.`, `http_config\.response_headers\.`, `log_sinks\..*\.address$`, `stores\..*\.attrs$`,
-	`backup\.destination$`, `tls\.rotation$`, `gossip_key_version$`, `dns_token_version$`,
-}, "|") + `)`)
+var attributes = lazyregexp.New(`^(node_meta\.|http_config\.response_headers\.|log_sinks\..*\.address$|stores\..*\.attrs$|` +
+	`backup\.destination$|tls\.rotation$|gossip_key_version$|dns_token_version$)`)
 
 // Mask returns the value of an attribute, or agentapi.Hidden. An empty value stays empty.
 func Mask(attribute, value string) string {
@@ -26,7 +24,7 @@ func Mask(attribute, value string) string {
 	return value
 }
 
-var userInfo = regexp.MustCompile(`://.*@`)
+var userInfo = lazyregexp.New(`://.*@`)
 
 // URL returns a URL without the parts that can hold credentials: its user, query and fragment. It need not be valid. Any
 // other text, such as the path of a file, is returned unchanged.

@@ -5,7 +5,8 @@ package joinentry
 
 import (
 	"errors"
-	"regexp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // AWS selects the EC2 instances or the ECS tasks with a tag. Only Tag is required.
@@ -30,7 +31,7 @@ const (
 	PublicV6  AddressKind = "public_v6"
 )
 
-var regionName = regexp.MustCompile(`^[a-z0-9-]{1,63}$`)
+var regionName = lazyregexp.New(`^[a-z0-9-]{1,63}$`)
 
 // IsAWSRegion reports whether name has the form of a region. It is strict because a region becomes part of a host name.
 func IsAWSRegion(name string) bool { return regionName.MatchString(name) }

@@ -9,9 +9,10 @@ import (
 	"errors"
 	"net"
 	"net/netip"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // The errors of this file never quote an entry. In Consul, the options of a provider may be credentials, and a mistyped
@@ -22,11 +23,11 @@ var (
 )
 
 var (
-	zoneName = regexp.MustCompile(`^[\w.-]*$`)
-	hostName = regexp.MustCompile(`^[\w-]{1,63}(\.[\w-]{1,63})*\.?$`)
+	zoneName = lazyregexp.New(`^[\w.-]*$`)
+	hostName = lazyregexp.New(`^[\w-]{1,63}(\.[\w-]{1,63})*\.?$`)
 	// credentialName matches the credentials among the options of the providers that Consul supports. It must not match a name
 	// that a server may plausibly have, such as region, token or db-key, because name=host is a valid entry.
-	credentialName = regexp.MustCompile(`(?i)^(api_(key|token)|(auth|session)_token|access_key_(id|secret)|secret_access_key|password)$`)
+	credentialName = lazyregexp.New(`(?i)^(api_(key|token)|(auth|session)_token|access_key_(id|secret)|secret_access_key|password)$`)
 )
 
 // IsCloud reports whether an entry is meant as a query of a cloud provider.

@@ -5,8 +5,9 @@ package joinentry
 
 import (
 	"errors"
-	"regexp"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // GCE selects Compute Engine machines, as in "provider=gce label=role:holdfast".
@@ -41,7 +42,7 @@ func parseGCE(values map[string]string) (Selector, error) {
 }
 
 // labelKey matches the keys that Compute Engine allows. A filter cannot quote a key.
-var labelKey = regexp.MustCompile(`^[\p{L}\p{N}_-]+$`)
+var labelKey = lazyregexp.New(`^[\p{L}\p{N}_-]+$`)
 
 // parseLabels accepts Consul's label_key and label_value, and label=KEY:VALUE. A machine must have all of them.
 func parseLabels(values map[string]string) (labels []Tag, _ error) {

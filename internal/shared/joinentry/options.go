@@ -5,9 +5,10 @@ package joinentry
 
 import (
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // An option is one KEY=VALUE of a cloud entry.
@@ -25,8 +26,8 @@ const (
 
 var (
 	// identifier matches the keys of options and the names of providers.
-	identifier = regexp.MustCompile(`^[\w-]+$`)
-	optionText = regexp.MustCompile(`^([\w-]+|` + quotedText + `)\s*=` + valueText + `(?:\s+|$)`)
+	identifier = lazyregexp.New(`^[\w-]+$`)
+	optionText = lazyregexp.New(`^([\w-]+|` + quotedText + `)\s*=` + valueText + `(?:\s+|$)`)
 )
 
 // parseOptions splits an entry into options. As in Consul, a key or value may be in double quotes, with Go's escape sequences.

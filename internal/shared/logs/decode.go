@@ -7,14 +7,14 @@ import (
 	"cmp"
 	"fmt"
 	"path/filepath"
-	"regexp"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
-var nameRE = regexp.MustCompile(`^[a-zA-Z0-9][a-zA-Z0-9_-]{0,39}$`)
+var nameRE = lazyregexp.New(`^[a-zA-Z0-9][a-zA-Z0-9_-]{0,39}$`)
 
 // decode applies the document on top of the defaults.
 func (c *Config) decode(root textfile.Value, base string) error {

@@ -6,8 +6,9 @@ package nodename
 
 import (
 	"errors"
-	"regexp"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // Rule describes the valid names, for error messages.
@@ -19,7 +20,7 @@ const (
 	suffixLength = 8
 )
 
-var label = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9_-]{0,61}[a-zA-Z0-9])?$`)
+var label = lazyregexp.New(`^[a-zA-Z0-9]([a-zA-Z0-9_-]{0,61}[a-zA-Z0-9])?$`)
 
 // Check returns why a node cannot have this name.
 func Check(name string) error {

@@ -8,23 +8,24 @@ package redact
 import (
 	"bytes"
 	"encoding/json"
-	"regexp"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // Placeholder replaces what was removed.
 const Placeholder = "REDACTED"
 
 var (
-	anyURL = regexp.MustCompile(`[A-Za-z][A-Za-z0-9+.-]*://[^\s"]*[^\s"\\:,;)]`)
-	uuid   = regexp.MustCompile(`(?i)([0-9a-f]{8})(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
+	anyURL = lazyregexp.New(`[A-Za-z][A-Za-z0-9+.-]*://[^\s"]*[^\s"\\:,;)]`)
+	uuid   = lazyregexp.New(`(?i)([0-9a-f]{8})(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}`)
 	// aclPath matches a path of the ACL API whose last part a client has chosen.
-	aclPath    = regexp.MustCompile(`(/v1/acl/[a-z-]+/)[^\s"\\]+`)
-	jsonString = regexp.MustCompile(`"(?:[^"\\]|\\.)*"`)
+	aclPath    = lazyregexp.New(`(/v1/acl/[a-z-]+/)[^\s"\\]+`)
+	jsonString = lazyregexp.New(`"(?:[^"\\]|\\.)*"`)
 	// secretKey matches the configuration keys whose values are secrets, fingerprints of secrets, or arbitrary text.
-	secretKey = regexp.MustCompile(`^encrypt$|(^|[._])(tokens?|secrets?|password|passphrase|credentials?|key|headers?|meta)($|[._])`)
+	secretKey = lazyregexp.New(`^encrypt$|(^|[._])(tokens?|secrets?|password|passphrase|credentials?|key|headers?|meta)($|[._])`)
 	// joinArgument matches the arguments of cloud auto-join.
-	joinArgument = regexp.MustCompile(`(\w+)=("[^"]*"|\S*)`)
+	joinArgument = lazyregexp.New(`(\w+)=("[^"]*"|\S*)`)
 )
 
 // URLs removes the user, the query and the fragment of every URL in a text. It also removes the path of a web address, in
@@ -51,7 +52,7 @@ func URLs(text string) string {
 
 // JSON applies URLs to every string of a valid document.
 func JSON(document []byte) []byte {
-	return jsonString.ReplaceAllFunc(document, func(literal []byte) []byte {
+	return jsonString.Compiled().ReplaceAllFunc(document, func(literal []byte) []byte {
 		var text string
 		if !bytes.Contains(literal, []byte("://")) || json.Unmarshal(literal, &text) != nil {
 			return literal

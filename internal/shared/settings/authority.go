@@ -6,8 +6,9 @@ package settings
 import (
 	"errors"
 	"maps"
-	"regexp"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // The settings that list the enrollment authorities (package authority). They are ACL settings for the reasons that revocations are.
@@ -21,9 +22,9 @@ const (
 // Replicas validate changes against these expressions, so they must not change. Parsing the certificate would make the result depend on
 // the version of Go.
 var (
-	hashID               = regexp.MustCompile(`^[0-9a-f]{32}$`)
-	authorityCertificate = regexp.MustCompile(`^[A-Za-z0-9+/]+={0,2}$`)
-	utcTime              = regexp.MustCompile(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$`)
+	hashID               = lazyregexp.New(`^[0-9a-f]{32}$`)
+	authorityCertificate = lazyregexp.New(`^[A-Za-z0-9+/]+={0,2}$`)
+	utcTime              = lazyregexp.New(`^\d{4}-\d\d-\d\dT\d\d:\d\d:\d\dZ$`)
 )
 
 func checkAuthority(subject, value string) error {

@@ -6,8 +6,9 @@ package settings
 import (
 	"errors"
 	"net/netip"
-	"regexp"
 	"strconv"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // The name prefixes of the settings that slow one client.
@@ -24,8 +25,8 @@ const maxRate = 1_000_000
 
 // Replicas validate changes against these, so they must not change.
 var (
-	accessorID = regexp.MustCompile(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
-	nodeName   = regexp.MustCompile(`^[!-~]{1,255}$`)
+	accessorID = lazyregexp.New(`^[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}$`)
+	nodeName   = lazyregexp.New(`^[!-~]{1,255}$`)
 )
 
 // ParseRate validates the value of a rate, and returns it in requests per second.

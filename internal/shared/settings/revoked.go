@@ -7,12 +7,12 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"errors"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // The name prefixes of the settings that revoke certificates of client nodes and API clients. They are ACL settings, so that
@@ -30,7 +30,7 @@ const (
 const keepExpired = 7 * 24 * time.Hour
 
 // revocationName matches the valid names. Replicas validate changes against it, so it must not change.
-var revocationName = regexp.MustCompile(`^acl\.revoked\.(node\.[!-~]{1,255}|key\.[0-9a-f]{32})$`)
+var revocationName = lazyregexp.New(`^acl\.revoked\.(node\.[!-~]{1,255}|key\.[0-9a-f]{32})$`)
 
 func lookupRevocation(name string) (Setting, bool) {
 	if !revocationName.MatchString(name) {

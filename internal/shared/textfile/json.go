@@ -8,20 +8,21 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"regexp"
 	"strconv"
 	"strings"
 	"unicode/utf8"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // MaxDepth limits the nesting of values. A configuration needs eight levels.
 const MaxDepth = 50
 
-var objectRE = regexp.MustCompile(`^(\s|(#|//).*\n)*\{`)
+var objectRE = lazyregexp.New(`^(\s|(#|//).*\n)*\{`)
 
 // IsJSON distinguishes JSON from HCL: JSON starts with a brace. Leading comments are skipped, so that the JSON parser
 // reports them as errors.
-func IsJSON(text []byte) bool { return objectRE.Match(text) }
+func IsJSON(text []byte) bool { return objectRE.Compiled().Match(text) }
 
 // ParseJSON parses a text that contains exactly one JSON value.
 func ParseJSON(text []byte) (Value, error) {

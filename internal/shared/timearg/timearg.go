@@ -8,10 +8,11 @@ import (
 	"errors"
 	"fmt"
 	"math"
-	"regexp"
 	"strconv"
 	"strings"
 	"time"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // A Time is absolute, or relative to a clock that the caller chooses.
@@ -91,7 +92,7 @@ func refusal(text string, local *time.Location) error {
 }
 
 // term matches a number and its unit. Upper case is refused, because 1M could be a month.
-var term = regexp.MustCompile(`^(\d+) *([a-z]+) *`)
+var term = lazyregexp.New(`^(\d+) *([a-z]+) *`)
 
 // unitOf returns the length of a unit, or zero.
 func unitOf(name string) time.Duration {

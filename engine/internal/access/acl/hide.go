@@ -4,14 +4,15 @@
 package acl
 
 import (
-	"regexp"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // HiddenSecret replaces a secret in responses and logs.
 const HiddenSecret = "<hidden>"
 
-var uuids = regexp.MustCompile(`[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`)
+var uuids = lazyregexp.New(`[[:xdigit:]]{8}(-[[:xdigit:]]{4}){3}-[[:xdigit:]]{12}`)
 
 // HideSecrets replaces each UUID in a text that is the secret of a token. People confuse secrets with accessor IDs, which look
 // alike. accessorOf returns the accessor ID for a secret, or the empty string.

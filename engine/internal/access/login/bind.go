@@ -7,7 +7,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -15,10 +14,11 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/filter"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 var (
-	variableRE = regexp.MustCompile(`\$\{\s*([^{}\s]*)\s*\}`)
+	variableRE = lazyregexp.New(`\$\{\s*([^{}\s]*)\s*\}`)
 
 	nameChecks = map[api.BindType]aclrules.NameCheck{
 		api.BindService: aclrules.CheckIdentityName, api.BindNode: aclrules.CheckIdentityName, api.BindRole: aclrules.CheckRoleName, api.BindPolicy: aclrules.CheckPolicyReference,

@@ -10,12 +10,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/backup"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/filelock"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/private"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/reclaim"
 )
@@ -23,7 +23,7 @@ import (
 // partial, followed by digits, is appended to a file's name while the file is being written.
 const partial = ".partial-"
 
-var partialName = regexp.MustCompile(regexp.QuoteMeta(partial) + `[0-9]+$`)
+var partialName = lazyregexp.New(`\Q` + partial + `\E[0-9]+$`)
 
 // Directory is a Store in an existing directory, usually a network mount.
 type Directory string

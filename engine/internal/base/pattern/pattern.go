@@ -9,6 +9,8 @@ import (
 	"fmt"
 	"regexp"
 	"regexp/syntax"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 const (
@@ -21,8 +23,8 @@ const (
 )
 
 var (
-	ignoresCase = regexp.MustCompile(`\(\?[a-zA-Z-]*i`)
-	wideRange   = regexp.MustCompile(`-(?:\\x\{|[^\x00-\x7f])`)
+	ignoresCase = lazyregexp.New(`\(\?[a-zA-Z-]*i`)
+	wideRange   = lazyregexp.New(`-(?:\\x\{|[^\x00-\x7f])`)
 )
 
 // A Budget applies the limits to the sum of several expressions. The zero value is ready.
@@ -34,7 +36,7 @@ func (b *Budget) Add(text string) (int, error) {
 		return 0, fmt.Errorf("it has %d bytes, the limit is %d: shorten it", b.bytes, maxBytes)
 	}
 	if ignoresCase.MatchString(text) {
-		if b.foldedRanges += len(wideRange.FindAllStringIndex(text, -1)); b.foldedRanges > maxFoldedRanges {
+		if b.foldedRanges += len(wideRange.Compiled().FindAllStringIndex(text, -1)); b.foldedRanges > maxFoldedRanges {
 			return 0, fmt.Errorf("it ignores case in %d ranges beyond ASCII, the limit is %d: remove (?i)", b.foldedRanges, maxFoldedRanges)
 		}
 	}

@@ -9,12 +9,12 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/reclaim"
 )
 
@@ -38,13 +38,13 @@ const journalInfix = ".corrupt-"
 var (
 	// replacedRE matches the files of a partition that a rejoin replaces. Others, such as the snapshots of an earlier lineage,
 	// may exist nowhere else.
-	replacedRE = regexp.MustCompile(`^(LOCK|applied(\.new)?|fence|failover\.(json|lock)|raft\.db|` +
+	replacedRE = lazyregexp.New(`^(LOCK|applied(\.new)?|fence|failover\.(json|lock)|raft\.db|` +
 		`wal/([0-9a-f-]+\.wal|wal-meta\.db|durable-end|spare(\.tmp)?)|` +
 		`snapshots/[0-9-]+(\.tmp)?/(state\.bin|meta\.json|meta\.crc))$`)
 	// journalRE matches the files of a journal.
-	journalRE = regexp.MustCompile(`^(LOCK|\w+\.jnl(\.new)?)$`)
+	journalRE = lazyregexp.New(`^(LOCK|\w+\.jnl(\.new)?)$`)
 	// corruptJournalRE matches a journal file without needed records, which package failover has renamed.
-	corruptJournalRE = regexp.MustCompile(`^corrupt-(\d{8}T\d{6}Z)-\d+$`)
+	corruptJournalRE = lazyregexp.New(`^corrupt-(\d{8}T\d{6}Z)-\d+$`)
 )
 
 // quarantined reports whether the data of the partition in dir may differ from that of the other servers.

@@ -41,10 +41,7 @@ const (
 	readStep = 256 << 10
 )
 
-var (
-	castagnoli = crc32.MakeTable(crc32.Castagnoli)
-	ecma       = crc64.MakeTable(crc64.ECMA)
-)
+var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
 // snapshotMeta is the content of meta.json.
 type snapshotMeta struct {
@@ -153,7 +150,7 @@ func openState(open openFunc, dir string, meta *snapshotMeta) (*stateReader, err
 	if err != nil {
 		return nil, errors.Join(vfs.ReadError(path, err), f.Close())
 	}
-	return &stateReader{file: f, path: path, meta: meta, sum: crc64.New(ecma)}, nil
+	return &stateReader{file: f, path: path, meta: meta, sum: crc64.New(crc64.MakeTable(crc64.ECMA))}, nil
 }
 
 // Read implements io.Reader.

@@ -9,18 +9,18 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/consensus/damage"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/filelock"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
 
 const raftDir = "raft"
 
 // partitionName matches the results of store.PartitionName.
-var partitionName = regexp.MustCompile(`^(default|p[0-9]+)$`)
+var partitionName = lazyregexp.New(`^(default|p[0-9]+)$`)
 
 // A source is the directory of a partition.
 type source struct {

@@ -15,7 +15,6 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -28,6 +27,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/vfs"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/store"
 )
@@ -181,7 +181,7 @@ func (s *openStore) partitions() ([]string, error) {
 }
 
 // partitionRE matches the results of store.PartitionName.
-var partitionRE = regexp.MustCompile(`^(default|p[1-9][0-9]*)$`)
+var partitionRE = lazyregexp.New(`^(default|p[1-9][0-9]*)$`)
 
 func (s *openStore) majMin() string {
 	if s.mount.Point == "" {

@@ -9,7 +9,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -20,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/health"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/plural"
 )
 
@@ -94,7 +94,7 @@ func (g *Guard) checksTokens(ctx context.Context) error {
 }
 
 // untypedSummaries matches the stored findings with names whose kinds they share with public ones.
-var untypedSummaries = regexp.MustCompile(`of this node's (health checks|services and checks)|certificates are revoked`)
+var untypedSummaries = lazyregexp.New(`of this node's (health checks|services and checks)|certificates are revoked`)
 
 // hideUntypedNames removes the detail of the findings in which releases up to 0.4.0 have named services and client nodes.
 func hideUntypedNames(e *api.TimelineEvent) {
@@ -106,7 +106,7 @@ func hideUntypedNames(e *api.TimelineEvent) {
 }
 
 // destinationInSummary matches the destination in the findings that releases up to 0.6.0 have stored.
-var destinationInSummary = regexp.MustCompile(` (to|at) \w+://.*?( is overdue)?$`)
+var destinationInSummary = lazyregexp.New(` (to|at) \w+://.*?( is overdue)?$`)
 
 // hideDestination removes what a finding tells about where the backups are.
 func hideDestination(e *api.TimelineEvent) {

@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 )
@@ -20,7 +21,7 @@ type routeIndex struct {
 }
 
 // static has the attributes of the routes, which are the same on every node. Its handlers must not be called.
-var static = indexRoutes(Endpoints{}.table())
+var static = sync.OnceValue(func() *routeIndex { return indexRoutes(Endpoints{}.table()) })
 
 func indexRoutes(routes []route) *routeIndex {
 	x := &routeIndex{all: routes, byPath: map[string]*route{}}
@@ -52,8 +53,8 @@ func (x *routeIndex) find(path string) *route {
 
 // Traits returns the attributes of the requests for a path.
 func Traits(path string) routeattr.Set {
-	r := static.find(path)
-	if r == static.keys {
+	r := static().find(path)
+	if r == static().keys {
 		return r.traits
 	}
 	traits := clusterData
@@ -89,8 +90,8 @@ type Route struct {
 
 // All returns every endpoint except the console.
 func All() []Route {
-	all := make([]Route, len(static.all))
-	for i, r := range static.all {
+	all := make([]Route, len(static().all))
+	for i, r := range static().all {
 		all[i] = Route{r.path, strings.Split(string(r.methods), ",")}
 	}
 	return all
@@ -99,7 +100,7 @@ func All() []Route {
 // Brief reports whether a request may take the fast path: it is for one key, a session, a transaction, a check, a
 // registration in the catalog or the status, and is not a blocking query.
 func Brief(r *http.Request) bool {
-	if route := static.find(r.URL.Path); route == nil || !route.traits.Has(routeattr.Fast) {
+	if route := static().find(r.URL.Path); route == nil || !route.traits.Has(routeattr.Fast) {
 		return false
 	}
 	for query := r.URL.RawQuery; query != ""; {

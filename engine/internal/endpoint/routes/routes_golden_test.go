@@ -114,7 +114,7 @@ func (n *tracingNode) router(cfg Config) *Router {
 }
 
 func handlerDecisions(r *http.Request) string {
-	route := static.find(r.URL.Path)
+	route := static().find(r.URL.Path)
 	if route == nil || !route.methods.Allow(httptest.NewRecorder(), r) {
 		return "unserved"
 	}

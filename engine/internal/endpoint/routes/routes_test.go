@@ -17,24 +17,24 @@ import (
 )
 
 func TestRoutesAreReachable(t *testing.T) {
-	for i := range static.all {
-		if r := &static.all[i]; static.find(r.path) != r {
-			t.Errorf("%s is shadowed by %s", r.path, static.find(r.path).path)
+	for i := range static().all {
+		if r := &static().all[i]; static().find(r.path) != r {
+			t.Errorf("%s is shadowed by %s", r.path, static().find(r.path).path)
 		}
 	}
 }
 
 func TestFindRoute(t *testing.T) {
-	for _, r := range static.all {
+	for _, r := range static().all {
 		for _, path := range []string{r.path[:len(r.path)-1], r.path + "x", r.path + "/", r.path + strings.Repeat("/x", 100)} {
 			var want *route // the longest match
-			for i, other := range static.all {
+			for i, other := range static().all {
 				matches := other.path == path || strings.HasSuffix(other.path, "/") && strings.HasPrefix(path, other.path)
 				if matches && (want == nil || len(other.path) > len(want.path)) {
-					want = &static.all[i]
+					want = &static().all[i]
 				}
 			}
-			if got := static.find(path); got != want {
+			if got := static().find(path); got != want {
 				t.Errorf("%s: got %+v, want %+v", path, got, want)
 			}
 			if n := testing.AllocsPerRun(100, func() { Traits(path) }); n != 0 {
@@ -63,14 +63,14 @@ func BenchmarkFindRoute(b *testing.B) {
 	for _, path := range []string{"/v1/kv/a/b", "/v1/status/leader", "/v1/session/renew/s", "/v1/health/service/web"} {
 		b.Run(strings.Split(path, "/")[2], func(b *testing.B) {
 			for b.Loop() {
-				static.find(path)
+				static().find(path)
 			}
 		})
 	}
 }
 
 func TestRoutesHaveForwardRules(t *testing.T) {
-	for _, r := range static.all {
+	for _, r := range static().all {
 		if !r.right.Forwards() {
 			t.Errorf("%s has no rule for other datacenters", r.path)
 		}

@@ -5,27 +5,28 @@ package gossip
 
 import (
 	"bytes"
-	"regexp"
 	"strings"
 	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // Serf and memberlist report misconfiguration only in their logs, and repeatedly. knownWarnings maps such lines to
 // actionable warnings, each logged at most once per quietTime. Their original lines are logged at trace level.
 var knownWarnings = []struct {
-	pattern *regexp.Regexp
+	pattern *lazyregexp.Regexp
 	text    string
 }{
-	{regexp.MustCompile(`No installed keys could decrypt|[Rr]emote state is encrypted and encryption is not configured|[Ee]ncryption is configured but remote state is not encrypted`),
+	{lazyregexp.New(`No installed keys could decrypt|[Rr]emote state is encrypted and encryption is not configured|[Ee]ncryption is configured but remote state is not encrypted`),
 		"another node has a different gossip key, or none: set the same encrypt on all nodes of the cluster"},
-	{regexp.MustCompile(`(?:Name conflict for|Conflicting address for) '?([^' ]+?)'?[ .]`),
+	{lazyregexp.New(`(?:Name conflict for|Conflicting address for) '?([^' ]+?)'?[ .]`),
 		"two nodes have the name $1: give each a unique name; until then, other nodes see only one of them"},
 }
 
-var refutation = regexp.MustCompile(`memberlist: Refuting a (suspect|dead) message`)
+var refutation = lazyregexp.New(`memberlist: Refuting a (suspect|dead) message`)
 
 const quietTime = 10 * time.Minute
 
@@ -48,8 +49,8 @@ func (t *translator) Write(b []byte) (int, error) {
 		t.refuted()
 	}
 	for _, p := range knownWarnings {
-		if m := p.pattern.FindStringSubmatchIndex(line); m != nil {
-			text := string(p.pattern.ExpandString(nil, p.text, line, m))
+		if m := p.pattern.Compiled().FindStringSubmatchIndex(line); m != nil {
+			text := string(p.pattern.Compiled().ExpandString(nil, p.text, line, m))
 			if t.shouldLog(text) {
 				t.log.Warn(text)
 			}

@@ -16,11 +16,11 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
-	"regexp"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/keyproof"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // The WAN port speaks HTTP/1.1. Besides the API, it serves the greeting:
@@ -48,7 +48,7 @@ type server struct {
 	Address    string `json:"address"`
 }
 
-var datacenterRE = regexp.MustCompile(`^[a-z0-9_-]{1,64}$`)
+var datacenterRE = lazyregexp.New(`^[a-z0-9_-]{1,64}$`)
 
 func (s server) valid() bool {
 	_, err := netip.ParseAddrPort(s.Address)

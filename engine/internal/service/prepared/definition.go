@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/pattern"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 const (
@@ -233,7 +234,7 @@ func fill(text string, value func(word string) (string, bool)) (string, error) {
 	}
 }
 
-var groupWord = regexp.MustCompile(`^match\(\s*(\d{1,4})\s*\)$`)
+var groupWord = lazyregexp.New(`^match\(\s*(\d{1,4})\s*\)$`)
 
 // group parses match(N) and returns N.
 func group(word string) (n int, ok bool) {

@@ -10,12 +10,12 @@ import (
 	"fmt"
 	"maps"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/agentapi"
 	"github.com/holdfastdb/terraform-provider-holdfast/hostagent/provision"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -221,7 +221,7 @@ func Problems(steps []agentapi.Step, nodes, secrets []string) []problem.Error {
 }
 
 // scriptPathRE matches the relative path of a script, which is what script means in Packer.
-var scriptPathRE = regexp.MustCompile(`^[\w.-][\w./-]*\.(sh|bash|py)$`)
+var scriptPathRE = lazyregexp.New(`^[\w.-][\w./-]*\.(sh|bash|py)$`)
 
 // Problems reports what the agent's format cannot show: a file without content, which would be emptied, and a path in place
 // of the text of a script. index is the step's position.

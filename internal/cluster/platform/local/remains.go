@@ -12,11 +12,11 @@ import (
 	"maps"
 	"os"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/mountinfo"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -85,7 +85,7 @@ func (l *Local) remains() (*record, error) {
 	return rec, nil
 }
 
-var imageRE = regexp.MustCompile(`^(.+)-(data[0-9]+|side)\.img$`)
+var imageRE = lazyregexp.New(`^(.+)-(data[0-9]+|side)\.img$`)
 
 // images returns the disk images, including deleted ones that a loop device still has open.
 func (l *Local) images() ([]string, error) {

@@ -11,13 +11,13 @@ import (
 	"maps"
 	"net"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/sshhost"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/observer"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
@@ -104,7 +104,7 @@ var (
 	errNoMachine = errors.New("no machine is configured for it")
 )
 
-var nameRE = regexp.MustCompile(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`)
+var nameRE = lazyregexp.New(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`)
 
 // names are the nodes' names, sorted.
 func (c Config) names() []string { return slices.Sorted(maps.Keys(c.Nodes)) }

@@ -7,10 +7,11 @@ import (
 	"errors"
 	"fmt"
 	"os/exec"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // ProxyCommand is a program and its arguments. Its standard input and output replace the TCP connection to the first
@@ -31,9 +32,9 @@ var (
 
 var (
 	// placeholderRE also matches a shell's ${name}, so that it can be left alone.
-	placeholderRE = regexp.MustCompile(`\$?\{[a-z_]+\}`)
+	placeholderRE = lazyregexp.New(`\$?\{[a-z_]+\}`)
 	// inertRE matches values that stay one word even if the command passes them to a shell.
-	inertRE = regexp.MustCompile(`^[A-Za-z0-9:][A-Za-z0-9._:-]*$`)
+	inertRE = lazyregexp.New(`^[A-Za-z0-9:][A-Za-z0-9._:-]*$`)
 )
 
 // Check reports a command that cannot work for any machine: a missing program, or an unknown placeholder.

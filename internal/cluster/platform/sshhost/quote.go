@@ -7,10 +7,10 @@ import (
 	"errors"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/shell"
 )
 
@@ -20,7 +20,7 @@ var (
 	errLines    = errors.New("it has more than one line: send it by standard input")
 )
 
-var variable = regexp.MustCompile(`^[A-Za-z_][A-Za-z0-9_]*$`)
+var variable = lazyregexp.New(`^[A-Za-z_][A-Za-z0-9_]*$`)
 
 // commandLine returns the line for the user's login shell, and a head to prepend to the command's standard input. The
 // line is visible in the machine's process list, so secrets go in head, from which the script reads them into its

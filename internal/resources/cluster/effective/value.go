@@ -23,19 +23,19 @@ func Of(ctx context.Context, m *model.Cluster, ds *diag.Diagnostics) map[string]
 	nodes := map[string]Node{}
 	known := m.Effective.Elements()
 	maps.DeleteFunc(known, func(_ string, v attr.Value) bool { return v.IsUnknown() })
-	ds.Append(types.MapValueMust(model.EffectiveType.ElemType, known).ElementsAs(ctx, &nodes, false)...)
+	ds.Append(types.MapValueMust(model.EffectiveType().ElemType, known).ElementsAs(ctx, &nodes, false)...)
 	return nodes
 }
 
 // Value encodes the attribute.
 func Value(ctx context.Context, nodes map[string]Node) (types.Map, diag.Diagnostics) {
-	return types.MapValueFrom(ctx, model.EffectiveType.ElemType, nodes)
+	return types.MapValueFrom(ctx, model.EffectiveType().ElemType, nodes)
 }
 
 // PlannedValue returns the planned "effective" map, with one element per name. Elements that known lacks are
 // unknown.
 func PlannedValue(ctx context.Context, names []string, known map[string]Node, ds *diag.Diagnostics) types.Map {
-	attributes := model.EffectiveType.ElemType.(types.ObjectType).AttrTypes //nolint:forcetypeassert // the elements of a nested map are objects
+	attributes := model.EffectiveType().ElemType.(types.ObjectType).AttrTypes //nolint:forcetypeassert // the elements of a nested map are objects
 	all := map[string]attr.Value{}
 	for _, name := range names {
 		all[name] = types.ObjectUnknown(attributes)
@@ -45,7 +45,7 @@ func PlannedValue(ctx context.Context, names []string, known map[string]Node, ds
 			all[name] = v
 		}
 	}
-	v, d := types.MapValue(model.EffectiveType.ElemType, all)
+	v, d := types.MapValue(model.EffectiveType().ElemType, all)
 	ds.Append(d...)
 	return v
 }

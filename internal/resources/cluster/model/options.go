@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/json"
 	"reflect"
+	"sync"
 
 	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
@@ -20,13 +21,15 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/options"
 )
 
-var optionsType = schema.SingleNestedAttribute{Attributes: optionAttributes()}.GetType().(types.ObjectType) //nolint:forcetypeassert // it is an object
+var optionsType = sync.OnceValue(func() types.ObjectType {
+	return schema.SingleNestedAttribute{Attributes: optionAttributes()}.GetType().(types.ObjectType) //nolint:forcetypeassert // it is an object
+})
 
 // options returns the options that are fully known, and reports whether all options are known.
 func (v optionValues) options(ctx context.Context, ds *diag.Diagnostics) (o options.Options, known bool) {
 	values := map[string]attr.Value{}
 	known = true
-	for name, t := range optionsType.AttrTypes {
+	for name, t := range optionsType().AttrTypes {
 		values[name], _ = t.ValueFromTerraform(ctx, tftypes.NewValue(t.TerraformType(ctx), nil)) // null is valid for every type
 	}
 	for name, value := range v.attributes() {
@@ -38,7 +41,7 @@ func (v optionValues) options(ctx context.Context, ds *diag.Diagnostics) (o opti
 			known = false
 		}
 	}
-	object, d := types.ObjectValue(optionsType.AttrTypes, values)
+	object, d := types.ObjectValue(optionsType().AttrTypes, values)
 	if ds.Append(d...); d.HasError() {
 		return o, false
 	}
@@ -60,10 +63,10 @@ func ImportOptions(ctx context.Context, o options.Options, state *tfsdk.State) (
 	var value attr.Value
 	text, err := json.Marshal(o)
 	if err == nil {
-		raw, err = tftypes.ValueFromJSONWithOpts(text, optionsType.TerraformType(ctx), tftypes.ValueFromJSONOpts{})
+		raw, err = tftypes.ValueFromJSONWithOpts(text, optionsType().TerraformType(ctx), tftypes.ValueFromJSONOpts{})
 	}
 	if err == nil {
-		value, err = optionsType.ValueFromTerraform(ctx, raw)
+		value, err = optionsType().ValueFromTerraform(ctx, raw)
 	}
 	if err != nil {
 		ds.AddError("The engine options cannot be imported", err.Error())

@@ -41,7 +41,7 @@ func TestGeneratedOptionValues(t *testing.T) {
 			continue
 		}
 		key := f.Tag.Get("tfsdk")
-		value := reflect.TypeOf(optionsType.AttrTypes[key].ValueType(t.Context())).Name() // such as StringValue
+		value := reflect.TypeOf(optionsType().AttrTypes[key].ValueType(t.Context())).Name() // such as StringValue
 		text += fmt.Sprintf("%s types.%s `tfsdk:%q`\n", f.Name, strings.TrimSuffix(value, "Value"), key)
 	}
 	want, err := format.Source([]byte(text + "}\n"))

@@ -4,6 +4,8 @@
 package model
 
 import (
+	"sync"
+
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
@@ -113,5 +115,7 @@ func caCertificateAttribute() schema.Attribute {
 			"Null without TLS."}
 }
 
-// EffectiveType is the type of the "effective" attribute.
-var EffectiveType = computedAttributes()["effective"].GetType().(types.MapType) //nolint:forcetypeassert // computedAttributes declares a map
+// EffectiveType returns the type of the "effective" attribute.
+var EffectiveType = sync.OnceValue(func() types.MapType {
+	return computedAttributes()["effective"].GetType().(types.MapType) //nolint:forcetypeassert // computedAttributes declares a map
+})

@@ -9,7 +9,6 @@ import (
 	"bytes"
 	"encoding/json"
 	"errors"
-	"regexp"
 	"strconv"
 	"strings"
 
@@ -18,6 +17,7 @@ import (
 	"github.com/hashicorp/hcl/hcl/parser"
 	"github.com/hashicorp/hcl/hcl/token"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/textfile"
 )
 
@@ -138,7 +138,7 @@ var tokens = map[string]string{
 	"ADD": "+", "SUB": "-", "ILLEGAL": "an invalid token",
 }
 
-var tokenRE = regexp.MustCompile(`\b[A-Z]{3,}\b`)
+var tokenRE = lazyregexp.New(`\b[A-Z]{3,}\b`)
 
 // sentences replaces the parser's phrases with plainer ones.
 var sentences = strings.NewReplacer(
@@ -152,7 +152,7 @@ var sentences = strings.NewReplacer(
 	"literal not terminated", "the quotes are not closed",
 )
 
-var unknownRE = regexp.MustCompile(`^Unknown token: \S+ ([A-Z]+) (.*)$`)
+var unknownRE = lazyregexp.New(`^Unknown token: \S+ ([A-Z]+) (.*)$`)
 
 // plainMessage rewrites a parser message in plain language.
 func plainMessage(message string) string {

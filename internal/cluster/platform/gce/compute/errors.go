@@ -10,7 +10,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"regexp"
 	"slices"
 	"strings"
 
@@ -19,6 +18,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/credentials"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/model"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/shell"
 )
@@ -139,7 +139,7 @@ func classOf(reasons []string, status int) (reason string, class error) {
 }
 
 // constraint matches the name of an organization policy constraint.
-var constraint = regexp.MustCompile(`constraints/[A-Za-z.]*[A-Za-z]`)
+var constraint = lazyregexp.New(`constraints/[A-Za-z.]*[A-Za-z]`)
 
 // refine returns the class of the errors that have no reason of their own, and can be recognized only by their messages.
 func refine(e *Error) error {

@@ -5,11 +5,12 @@ package machines
 
 import (
 	"errors"
-	"regexp"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // keyRE matches the ID of a key, its URL and its full resource name, each with or without a version.
-var keyRE = regexp.MustCompile(`^(?:(?:https:)?//cloudkms\.googleapis\.com/(?:v1/)?)?(projects/([^/\s]+)/locations/([^/\s]+)/keyRings/[^/\s]+/cryptoKeys/[^/\s]+)(?:/cryptoKeyVersions/\d+)?$`)
+var keyRE = lazyregexp.New(`^(?:(?:https:)?//cloudkms\.googleapis\.com/(?:v1/)?)?(projects/([^/\s]+)/locations/([^/\s]+)/keyRings/[^/\s]+/cryptoKeys/[^/\s]+)(?:/cryptoKeyVersions/\d+)?$`)
 
 // Key is a Cloud KMS key. The zero value stands for Google's default encryption.
 type Key struct {

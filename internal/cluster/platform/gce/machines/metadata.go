@@ -6,9 +6,10 @@ package machines
 import (
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // ownMetadata maps the metadata keys that Holdfast controls to what determines them.
@@ -21,8 +22,8 @@ var ownMetadata = map[string]string{
 }
 
 var (
-	metadataKeyRE = regexp.MustCompile(`^[a-zA-Z0-9_-]{1,127}$`)
-	resourceTagRE = regexp.MustCompile(`^tagKeys/[0-9]{1,20}=tagValues/[0-9]{1,20}$`)
+	metadataKeyRE = lazyregexp.New(`^[a-zA-Z0-9_-]{1,127}$`)
+	resourceTagRE = lazyregexp.New(`^tagKeys/[0-9]{1,20}=tagValues/[0-9]{1,20}$`)
 )
 
 const (

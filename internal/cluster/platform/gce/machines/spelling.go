@@ -4,16 +4,17 @@
 package machines
 
 import (
-	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // This file converts the spellings that Google's Terraform provider accepts to one form each. No function validates: an
 // unrecognized value is returned unchanged.
 
 // linkRE matches what precedes the path in a self link of any API version, or in a full resource name.
-var linkRE = regexp.MustCompile(`^(https://(www|compute)\.googleapis\.com/compute/[a-z0-9]+|//compute\.googleapis\.com)?/`)
+var linkRE = lazyregexp.New(`^(https://(www|compute)\.googleapis\.com/compute/[a-z0-9]+|//compute\.googleapis\.com)?/`)
 
 // Path converts a self link or a partial path to the form projects/P/…, using project if it names none.
 func Path(link, project string) string {
@@ -35,7 +36,7 @@ func Reference(value, project string) string {
 	return Path(value, project)
 }
 
-var nameRE = regexp.MustCompile(`(?:^|/)(zones|machineTypes|diskTypes)/([^/]+)$`)
+var nameRE = lazyregexp.New(`(?:^|/)(zones|machineTypes|diskTypes)/([^/]+)$`)
 
 func nameIn(collection, value string) string {
 	if m := nameRE.FindStringSubmatch(value); m != nil && m[1] == collection {
@@ -63,8 +64,8 @@ func DiskType(value string) string { return nameIn("diskTypes", value) }
 const DefaultAccount = "default"
 
 var (
-	accountRE = regexp.MustCompile(`^(serviceAccount:|projects/[^/]+/serviceAccounts/)`)
-	emailRE   = regexp.MustCompile(`^[a-z0-9][a-z0-9._-]*@[a-z0-9-]+(\.[a-z0-9-]+)+$`)
+	accountRE = lazyregexp.New(`^(serviceAccount:|projects/[^/]+/serviceAccounts/)`)
+	emailRE   = lazyregexp.New(`^[a-z0-9][a-z0-9._-]*@[a-z0-9-]+(\.[a-z0-9-]+)+$`)
 )
 
 // Account returns the email address in a service account's resource name or IAM member.
@@ -126,8 +127,8 @@ var publicProjects = [][2]string{
 }
 
 var (
-	imagePathRE      = regexp.MustCompile(`^projects/[a-z0-9.:-]+/global/images/(family/)?[a-z0-9-]+$`)
-	imageShorthandRE = regexp.MustCompile(`^(?:([a-z0-9.:-]+)/)?([a-z0-9-]+)$`)
+	imagePathRE      = lazyregexp.New(`^projects/[a-z0-9.:-]+/global/images/(family/)?[a-z0-9-]+$`)
+	imageShorthandRE = lazyregexp.New(`^(?:([a-z0-9.:-]+)/)?([a-z0-9-]+)$`)
 )
 
 // Images returns the paths that value may denote, in the order in which Google's provider tries them, or nil if it is

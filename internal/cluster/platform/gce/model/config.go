@@ -12,16 +12,15 @@ import (
 	"maps"
 	"net/http"
 	"net/netip"
-	"regexp"
 	"slices"
 	"strings"
-	"sync"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/ssh"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -113,14 +112,13 @@ var (
 
 // These patterns are Google's rules for names and labels.
 var (
-	NamePattern  = regexp.MustCompile(`^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
-	nodeRE       = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
-	ZonePattern  = regexp.MustCompile(`^[a-z]+-[a-z]+[0-9]+-[a-z]$`)
-	networkRE    = regexp.MustCompile(`^projects/[^/]+/global/networks/[a-z0-9-]+$`)
-	subnetworkRE = regexp.MustCompile(`^(projects/[^/]+/regions/[^/]+/subnetworks/)?[a-z0-9-]+$`)
-	// These take megabytes, which every command would otherwise allocate at its start.
-	keyRE   = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\p{Ll}\p{Lo}][\p{Ll}\p{Lo}\p{N}_-]{0,62}$`) })
-	valueRE = sync.OnceValue(func() *regexp.Regexp { return regexp.MustCompile(`^[\p{Ll}\p{Lo}\p{N}_-]{0,63}$`) })
+	NamePattern  = lazyregexp.New(`^[a-z]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	nodeRE       = lazyregexp.New(`^[a-z0-9]([a-z0-9-]{0,61}[a-z0-9])?$`)
+	ZonePattern  = lazyregexp.New(`^[a-z]+-[a-z]+[0-9]+-[a-z]$`)
+	networkRE    = lazyregexp.New(`^projects/[^/]+/global/networks/[a-z0-9-]+$`)
+	subnetworkRE = lazyregexp.New(`^(projects/[^/]+/regions/[^/]+/subnetworks/)?[a-z0-9-]+$`)
+	keyRE        = lazyregexp.New(`^[\p{Ll}\p{Lo}][\p{Ll}\p{Lo}\p{N}_-]{0,62}$`)
+	valueRE      = lazyregexp.New(`^[\p{Ll}\p{Lo}\p{N}_-]{0,63}$`)
 )
 
 // DefaultScope is the OAuth scope of machines for which none is configured.
@@ -201,7 +199,7 @@ func (c Config) Validate() error {
 	for _, k := range slices.Sorted(maps.Keys(c.Labels)) {
 		if strings.HasPrefix(k, "holdfast-") {
 			wrong("label", k, errReserved, "Use another key.")
-		} else if !keyRE().MatchString(k) || !valueRE().MatchString(c.Labels[k]) {
+		} else if !keyRE.MatchString(k) || !valueRE.MatchString(c.Labels[k]) {
 			wrong("label", k, errLabel, "Use another one.")
 		}
 	}

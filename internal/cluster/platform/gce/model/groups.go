@@ -5,10 +5,10 @@ package model
 
 import (
 	"errors"
-	"regexp"
 	"slices"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 )
 
 // A deleted instance drops out of its unmanaged group. If another resource managed the members, an apply that replaces all
@@ -19,7 +19,7 @@ import (
 type Group struct{ Zone, Name string }
 
 var (
-	groupRE = regexp.MustCompile(`^projects/([^/]+)/zones/([a-z0-9-]+)/instanceGroups/([a-z0-9-]+)$`)
+	groupRE = lazyregexp.New(`^projects/([^/]+)/zones/([a-z0-9-]+)/instanceGroups/([a-z0-9-]+)$`)
 
 	ErrGroupPath = errors.New("not the link or path of an instance group in the cluster's project")
 	ErrGroupZone = errors.New("its zone has another group in the list, and a machine can be in only one load-balanced group")

@@ -7,13 +7,13 @@ import (
 	"cmp"
 	"fmt"
 	"maps"
-	"regexp"
 	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/hardware"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/cluster/platform/gce/machines"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -55,7 +55,7 @@ type candidate struct {
 	id      string // of its cluster, once that is proven
 }
 
-var roleSuffix = regexp.MustCompile(`^(.+)-(side|data-[1-9][0-9]*)$`)
+var roleSuffix = lazyregexp.New(`^(.+)-(side|data-[1-9][0-9]*)$`)
 
 // Identify returns o with those instances and disks that belong to a cluster of the configured name, and with the outsiders.
 // o must have its addresses and firewall rules.

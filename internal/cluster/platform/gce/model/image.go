@@ -111,7 +111,7 @@ func (r ImageSpec) Validate() error {
 	for _, k := range slices.Sorted(maps.Keys(r.Labels)) {
 		if strings.HasPrefix(k, "holdfast-") {
 			wrong("label", k, errReserved)
-		} else if !keyRE().MatchString(k) || !valueRE().MatchString(r.Labels[k]) {
+		} else if !keyRE.MatchString(k) || !valueRE.MatchString(r.Labels[k]) {
 			wrong("label", k, errLabel)
 		}
 	}

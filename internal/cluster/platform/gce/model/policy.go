@@ -6,10 +6,10 @@ package model
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/lazyregexp"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/problem"
 )
 
@@ -49,7 +49,7 @@ type Policy struct {
 }
 
 // byNumber matches a value that names a project by its number.
-var byNumber = regexp.MustCompile(`projects/\d+(/|$)`)
+var byNumber = lazyregexp.New(`projects/\d+(/|$)`)
 
 // forbids reports whether the policy certainly forbids a value. Folders and organizations in a list cannot be expanded,
 // so they may allow the value. A project number cannot be compared with a project ID either.
