@@ -31,8 +31,9 @@ const (
 )
 
 // kernelLine is the kernel's command line. The initrd finds the root file system by its label, and the console is on
-// the serial port.
-const kernelLine = "root=LABEL=" + rootLabel + " rw console=ttyS0 loglevel=4 net.ifnames=0 mitigations=off panic=-1 systemd.show_status=1"
+// the serial port. QEMU reuses translated code only at the same virtual address, so with random addresses, it translates
+// the libraries again for every process, and each lookup passes all earlier copies. norandmaps prevents that.
+const kernelLine = "root=LABEL=" + rootLabel + " rw console=ttyS0 loglevel=4 net.ifnames=0 mitigations=off norandmaps panic=-1 systemd.show_status=1"
 
 // seed holds what distinguishes a machine from others with the same image. It is delivered as /seed.tar in the initrd
 // and unpacked over the root file system before systemd starts. This needs no agent in the guest, and no extra disk
