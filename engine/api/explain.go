@@ -142,6 +142,17 @@ type LockHolder struct {
 	ID string `json:"id"`
 	// Session is nil if the token may not read it.
 	Session *Session `json:"session,omitempty"`
+	// Since is as in a HeldLock. It is unknown for the slot of a semaphore, which only its clients assign.
+	Since time.Time `json:"since,omitzero"`
+}
+
+// A HeldLock is a locked key, and the ID of its session.
+type HeldLock struct {
+	Key     string `json:"key"`
+	Session string `json:"session"`
+	// Since is when the session acquired the lock, on the leader's clock. It is zero if that happened below format level 18, or if
+	// the lock comes from Consul or from a snapshot.
+	Since time.Time `json:"since,omitzero"`
 }
 
 // ExplainLock explains the lock on a key, or else on the key .lock below it. Read.Index is not supported.

@@ -126,6 +126,8 @@ type NodeStores struct {
 	Departures []Departure `json:"departures,omitempty"`
 	// SetupPending means that the cluster accepts no clients until its restore and ACL setup are complete.
 	SetupPending bool `json:"setup_pending,omitempty"`
+	// HostAgent means that a host agent runs this server, so that an apply can repair it.
+	HostAgent bool `json:"host_agent,omitempty"`
 	// Config is the configuration that this process runs with. It is only reported over plain HTTP, to the host agent
 	// or a caller with agent:read.
 	Config *RunningConfig `json:"config,omitempty"`

@@ -40,7 +40,7 @@ import (
 // empty. A batch then has version 2, which is followed by 8 bytes: the leader's time in microseconds, little-endian.
 //
 // From level 16, str description │ str address may follow, and a command may have an author without a history (author.go).
-// From level 18, str run may follow those.
+// From level 18, str run may follow those, and a batch has version 2 without a history too (lock_time.go).
 //
 // A batch has no checksum, because the log stores have their own.
 const (
@@ -64,7 +64,7 @@ func AppendBatchHeader(dst []byte) []byte {
 
 // AppendHeader is like AppendBatchHeader, but leaves space for StampBatch if the state needs the time of an entry.
 func (m *StateMachine) AppendHeader(dst []byte) []byte {
-	if !m.History().Enabled() {
+	if v := m.state.Load(); v.history == nil && v.level < lockTimeLevel {
 		return AppendBatchHeader(dst)
 	}
 	return binary.LittleEndian.AppendUint64(append(append(dst, batchMagic...), timedBatchVersion), 0)

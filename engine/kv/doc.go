@@ -35,7 +35,7 @@
 //	commands and entries   command, batch, result, dedup, machine, level, settings
 //	keys                   read, scan, keyspace, tombstones*, transaction*
 //	history of keys        history*
-//	other tables           table, session, lock, delay, idle, object, revoked, catalog*
+//	other tables           table, session, lock*, delay, idle, object, revoked, catalog*
 //	reads and watches      query, wait, permissions, pin
 //	snapshots and backups  snapshot, restore, export, load*, hash
 //	memory and quotas      size, prefix_size, growth

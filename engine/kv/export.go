@@ -79,7 +79,11 @@ func (m *StateMachine) Export() *Export {
 func (e *Export) addTable(id tableID, t *table) {
 	rows, before := int64(0), len(e.rows)
 	t.walk(nil, func(name []byte, r *row) bool {
-		e.rows = appendExportedRow(e.rows, id, name, &row{value: r.value, create: t.of(r.create), modify: t.of(r.modify)})
+		value := r.value
+		if id == tableLocks {
+			value = sessionOfLock(r)
+		}
+		e.rows = appendExportedRow(e.rows, id, name, &row{value: value, create: t.of(r.create), modify: t.of(r.modify)})
 		rows++
 		return false
 	})

@@ -268,6 +268,26 @@ func (h History) canRevert(records []*undo.Record, keys KeySpan, pace Pace) bool
 			}
 		}
 	}
+	return h.hasValueAgain(records, pace)
+}
+
+// hasValueAgain reports whether a key without a lock has returned to the value of its last write among some records.
+func (h History) hasValueAgain(records []*undo.Record, pace Pace) bool {
+	seen := map[string]bool{}
+	for _, r := range slices.Backward(records) {
+		if !pace() {
+			return true
+		}
+		it, exists := h.v.tree.Get(r.Key)
+		if !exists || r.Sweep != nil || seen[string(r.Key)] {
+			continue
+		}
+		seen[string(r.Key)] = true
+		current := h.v.version(it)
+		if !r.Action.Deletes() && !ofSession(&current) && sameContent(&current, h.v.history.Replaced(string(r.Key), r.Index, pace)) {
+			return true
+		}
+	}
 	return false
 }
 

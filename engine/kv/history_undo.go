@@ -15,8 +15,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/undo"
 )
 
-// An undo returns a key to its state before a change only if the change was the last to touch it. The history may have lost any
-// record, so that is confirmed with the key's index, or with its tombstone.
+// An undo returns a key to its state before a change only if the key is as the change has left it. The history may have lost any
+// record, so that is confirmed with the key's index, with its tombstone, or with the version that the next change has replaced.
 
 // The errors of PlanUndo.
 var (
@@ -48,6 +48,24 @@ func (t touch) left(v *Version) bool {
 		return v == nil
 	}
 	return v != nil && v.Modify == t.record.Index
+}
+
+// ofSession reports whether a session was involved in the touch.
+func (t touch) ofSession() bool { return ofSession(t.version) || t.record.Action == undo.Lock }
+
+// remains reports whether a key is as t has left it, given the later touches and its current state. It may have been changed in
+// between, as by a second mistake and its undo. But a key that a client has deleted since stays deleted, and one that a
+// session has used since is not touched.
+func (t touch) remains(later []touch, current *Version) bool {
+	switch {
+	case len(later) == 0:
+		return t.left(current)
+	case !later[0].follows(t), slices.ContainsFunc(later, touch.ofSession):
+		return false
+	case current == nil && later[len(later)-1].record.Action != undo.RestoreDelete:
+		return false
+	}
+	return sameContent(later[0].before(), current)
 }
 
 // An undoPlanner plans one undo.
@@ -229,17 +247,16 @@ func (p *undoPlanner) decide(all []touch) {
 	if it, exists := p.v.tree.Get(key); exists {
 		d.Current = new(p.v.version(it))
 	}
-	held := func(t touch) bool { return ofSession(t.version) || t.record.Action == undo.Lock }
 	switch {
 	case !p.change.Deletions && p.lostEarlierWrite(all[:first], d.Past):
 		p.Unrecorded = append(p.Unrecorded, KeySpan{Key: d.Key})
 	case sameContent(d.Current, d.Past):
 		p.Unchanged++
-	case slices.ContainsFunc(all[first:last+1], held), ofSession(d.Current):
+	case slices.ContainsFunc(all[first:last+1], touch.ofSession), ofSession(d.Current):
 		p.Skips = append(p.Skips, api.KVSkip{Key: d.Key, Reason: api.KVSkipSession})
-	case last < len(all)-1, !all[last].left(d.Current):
+	case !all[last].remains(all[last+1:], d.Current):
 		p.Skips = append(p.Skips, api.KVSkip{Key: d.Key, Reason: api.KVSkipWritten})
-	case d.Current == nil && newestPrefixOf(&p.unknown, "/"+d.Key) > 0 && p.v.stone.lastCovering(d.Key) > all[last].record.Index:
+	case d.Current == nil && newestPrefixOf(&p.unknown, "/"+d.Key) > 0 && p.v.stone.lastCovering(d.Key) > all[len(all)-1].record.Index:
 		p.Skips = append(p.Skips, api.KVSkip{Key: d.Key, Reason: api.KVSkipUncertain})
 	default:
 		p.Differences = append(p.Differences, d)

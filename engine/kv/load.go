@@ -232,6 +232,7 @@ func (t *txn) switchToLoad(f *frame, res *Result) {
 	if t.level >= strictLevel {
 		t.releaseDelayed()
 		t.keepLockIndexes(&old)
+		t.keepLockTimes(&old)
 		t.keepBootstrap(&old, catalogAt)
 	}
 	t.notice(Notice{Kind: api.TimelineRestore, Count: t.keys})

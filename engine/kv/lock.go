@@ -11,8 +11,8 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/formatlevel"
 )
 
-// A locked key has a row in the lock table with the ID of the session that holds it. Locks are advisory: a plain write
-// to the key succeeds and keeps the lock.
+// A locked key has a row in the lock table with the ID of the session that holds it, and since when (lock_time.go). Locks
+// are advisory: a plain write to the key succeeds and keeps the lock.
 //
 // state.held is the reverse index, named ID/key, so that invalidating a session visits only its own keys. It is rebuilt
 // from the lock table and never stored.
@@ -40,7 +40,7 @@ func noSession(id []byte) string { return fmt.Sprintf("invalid session %q", id) 
 // holder returns the ID of the session that holds a key, or nil.
 func (v *state) holder(key []byte) []byte {
 	if r := v.tables[tableLocks].get(key); r != nil {
-		return r.value
+		return sessionOfLock(r)
 	}
 	return nil
 }
@@ -60,9 +60,9 @@ func heldName(session, key []byte) []byte {
 }
 
 // hold records that a session holds a key.
-func (v *state) hold(key, session []byte, index uint64) {
-	v.tables[tableLocks].put(key, session, index)
-	v.held.put(heldName(session, key), nil, index)
+func (t *txn) hold(key, session []byte) {
+	t.tables[tableLocks].put(key, t.lockValue(session), t.index)
+	t.held.put(heldName(session, key), nil, t.index)
 }
 
 // release removes the lock on a key, if any.
@@ -120,7 +120,7 @@ func (t *txn) lock(key, value []byte, flags uint64, session []byte) (ok bool, wh
 		return false, ""
 	}
 	if holder == nil {
-		t.hold(key, session, t.index)
+		t.hold(key, session)
 		t.write(undo.Lock, btree.Item{Key: key, Value: value, Flags: flags, Lock: 1})
 	} else {
 		t.put(key, value, flags)
@@ -147,7 +147,7 @@ func (v *state) rebuildIndexes() {
 func (v *state) rebuildHeld() {
 	v.held = table{}
 	v.tables[tableLocks].walk(nil, func(key []byte, r *row) bool {
-		v.held.put(heldName(r.value, key), nil, r.modify)
+		v.held.put(heldName(sessionOfLock(r), key), nil, r.modify)
 		return false
 	})
 	v.held.commit()

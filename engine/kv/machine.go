@@ -205,6 +205,7 @@ type txn struct {
 	seconds        uint64 // the Unix time of the current transaction, or 0
 	indexUnchanged bool   // the command has not advanced the partition's index
 	keepUnchanged  bool   // Command.KeepUnchanged of the current command
+	migrates       bool   // the current command is an OpObjects, with which only a migration locks keys
 
 	initial  *state   // the state at begin
 	base     *state   // what the catalog's index reflects; it differs between replicas, so no command may read it
@@ -239,7 +240,7 @@ func (t *txn) commit() *state {
 // apply executes one command.
 func (t *txn) apply(f *frame, res *Result) {
 	def := &opDefs[f.op]
-	t.keepUnchanged = f.keepUnchanged
+	t.keepUnchanged, t.migrates = f.keepUnchanged, f.op == OpObjects
 	if def.index != indexUnmanaged {
 		t.catalogAt = t.nextCatalogIndex()
 		if t.indexUnchanged = def.index == indexIfKeys && !f.keys; !t.indexUnchanged {

@@ -59,7 +59,9 @@ type modelStep struct {
 	index   uint64
 	token   string
 	before  map[string]Entry
+	after   map[string]Entry
 	touched map[string]bool
+	reverts bool
 }
 
 func entryText(all map[string]Entry, key string) string {
@@ -86,6 +88,7 @@ func (m *undoModel) run(c Command) Result {
 			}
 		}
 	}
+	step.after, step.reverts = m.keys, c.Op == OpRevert
 	m.steps = append(m.steps, step)
 	return a[0]
 }
@@ -97,15 +100,35 @@ func (m *undoModel) noise() {
 	}
 }
 
-// undone returns a key as an undo of steps must leave it. A session's key and one that was written since stay as they are.
+// lastTouch returns the last of some steps that has changed a key with the token of the first. ok is false unless the key is as
+// that step has left it, no session has held it since, and no client has deleted it since.
+func (m *undoModel) lastTouch(key string, first, last int) (step int, ok bool) {
+	_, exists := m.keys[key]
+	isNewest := true
+	for i := len(m.steps) - 1; i >= first; i-- {
+		switch s := m.steps[i]; {
+		case !s.touched[key]:
+		case i <= last && s.token == m.steps[first].token:
+			return i, entryText(s.after, key) == entryText(m.keys, key)
+		case s.before[key].Session != "", s.after[key].Session != "", isNewest && !exists && !s.reverts:
+			return 0, false
+		default:
+			isNewest = false
+		}
+	}
+	return 0, false
+}
+
+// undone returns a key as an undo of steps must leave it. A session's key and one that has another value now stay as they are.
 func (m *undoModel) undone(key string, first, last int) string {
 	state := m.keys
-	for i := len(m.steps) - 1; i >= first && state[key].Session == ""; i-- {
+	newest, ok := m.lastTouch(key, first, last)
+	for i := newest; ok && i >= first && state[key].Session == ""; i-- {
 		s := m.steps[i]
 		if !s.touched[key] {
 			continue
 		}
-		if i > last || s.token != m.steps[first].token {
+		if s.token != m.steps[first].token {
 			break
 		}
 		state = s.before
@@ -223,6 +246,39 @@ func TestUndoNamesWhatTheHistoryLacks(t *testing.T) {
 		p := m.plan(api.ChangeAt(m.do(tc.mistake).Index))
 		if d := cmp.Diff(tc.want, p.Unrecorded); d != "" || len(p.Differences) != tc.keys || keeps != (tc.want == nil) {
 			t.Errorf("%s: %d keys, forecast %t, %s", name, len(p.Differences), keeps, d)
+		}
+	}
+}
+
+// Three runs create, overwrite and delete keys in turn. Each undo makes the previous run the one that can be undone.
+func TestUndoOneMistakeAfterAnother(t *testing.T) {
+	for _, staged := range []bool{false, true} {
+		m := newReverting(t, 1<<20)
+		m.do(setKey("a", "good"), setKey("b", "good"), setKey("d/1", "good"))
+		var changes []api.ChangeID
+		var states []map[string]string
+		for _, cmds := range [][]Command{
+			{setKey("a", "wrong"), {Op: OpDelete, Key: "b"}, setKey("c", "wrong"), setKey("d/1", "wrong")},
+			{setKey("a", "worse"), setKey("b", "worse"), setKey("c", "worse"), {Op: OpDeleteTree, Key: "d/"}},
+			{{Op: OpDeleteTree}},
+		} {
+			m.now = m.now.Add(time.Minute)
+			states = append(states, m.content())
+			changes = append(changes, api.ChangeID{First: m.Index() + 1, Last: m.do(cmds...).Index})
+		}
+		for i, change := range slices.Backward(changes) {
+			if run := m.History().RunOf(change, KeySpan{Key: "a"}, KeySpan{Key: "a"}, Unpaced); run == nil || run.Undo == nil {
+				t.Errorf("the undo of run %d is not offered: %+v", i, run)
+			}
+			p := m.plan(change)
+			cmds := slices.Collect(Revert{Index: p.Index}.Commands(p.Differences))
+			if staged {
+				cmds = inParts(Revert{Index: p.Index}, p.Differences)
+			}
+			m.do(cmds...)
+			if diff := cmp.Diff(states[i], m.content()); diff != "" || len(p.Skips) > 0 {
+				t.Fatalf("the undo of run %d skips %v: %s", i, p.Skips, diff)
+			}
 		}
 	}
 }

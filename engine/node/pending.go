@@ -148,6 +148,7 @@ func (p *Pending) status(since time.Time) api.NodeStores {
 	out := api.NodeStores{
 		Node: cfg.Node, NodeID: cfg.NodeID, Cluster: cfg.Cluster, Version: cfg.Version, StartedAt: since, ConfigHash: cfg.ConfigHash,
 		Problems: p.front.Problems(time.Now()), LoadBalancer: p.front.BalancerStatus(), Unauthenticated: p.front.Unauthenticated(),
+		HostAgent: cfg.HasAgent,
 	}
 	if cfg.RunningConfig != nil {
 		out.Config = cfg.RunningConfig()

@@ -43,6 +43,7 @@ func (n *Node) Stores() api.NodeStores {
 		Data: n.quota.Usage(), History: n.timeline.Incidents(), Unauthenticated: n.front.Unauthenticated(), Views: n.views.Status(),
 	}
 	out.Uncertified = n.front.Uncertified()
+	out.HostAgent = n.cfg.HasAgent
 	out.Replicas = n.replicas()
 	out.Authority = n.authority.Status()
 	if n.cfg.RunningConfig != nil {

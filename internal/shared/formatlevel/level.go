@@ -52,7 +52,7 @@ const (
 	// V17 adds the settings that list the enrollment authorities.
 	V17
 	// V18 adds the revocations of secrets with Discard, the settings that revoke single certificates, the claims of ACL objects,
-	// the name of a run in the author of a command, and the recursive deletion that refuses locked keys.
+	// the name of a run in the author of a command, the recursive deletion that refuses locked keys, and the time of a lock.
 	V18
 
 	next

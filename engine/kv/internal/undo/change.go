@@ -15,6 +15,36 @@ func (l *Log) Between(span Span, first, last uint64, pace Pace) []*Record {
 	return l.collect(span, pace, func(n *node) ([]*Record, bool) { return recordsBetween(n.records, first, last), true })
 }
 
+// Replaced returns the version that the command with an index has written to a key, if a later record has it. Otherwise it
+// returns nil.
+func (l *Log) Replaced(key string, index uint64, pace Pace) (found *Version) {
+	span := Span{Key: key}
+	for _, t := range l.trees() {
+		t.root.walk(span, func(n *node) bool {
+			if v := firstVersion(recordsBetween(n.records, index+1, Never), span, pace); v != nil && v.Modify == index {
+				found = v
+			}
+			return found == nil
+		})
+	}
+	return found
+}
+
+// firstVersion returns the first version of one key in some records, or nil.
+func firstVersion(records []*Record, key Span, pace Pace) *Version {
+	for i := 0; i < len(records) && pace(); i++ {
+		for r := range records[i].in(key) {
+			if r.Sweep == nil && r.Existed {
+				return &r.Version
+			}
+			if r.Sweep != nil && len(r.Sweep.In(key)) > 0 {
+				return &r.Sweep.In(key)[0]
+			}
+		}
+	}
+	return nil
+}
+
 // At returns one of the records with an index, or nil.
 func (l *Log) At(index uint64, pace Pace) (found *Record) {
 	for _, t := range l.trees() {
