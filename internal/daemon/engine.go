@@ -280,7 +280,7 @@ func (p *process) serve(ctx context.Context, c, listed *engineconfig.Config) err
 	cfg.LocateServers = listed.Numbered() && !hasAgent(c) // such a list does not say which server is where
 	pending, err := identify(ctx, c, &cfg, log)
 	if err != nil {
-		return cannotStart(err)
+		return cannotStart(err, hasAgent(c))
 	}
 	name := c.Node
 	reloads := startReloader(func() nextConfig { return readNext(name, listed, p.load) })

@@ -54,7 +54,7 @@ func startFailed(c *engineconfig.Config, err error) error {
 	case errors.Is(err, node.ErrRepairPending):
 		return &problem.Cause{What: "the engine cannot start yet", Why: err.Error(), Next: "The agent keeps restarting it."}
 	}
-	return cannotStart(err)
+	return cannotStart(err, hasAgent(c))
 }
 
 // restartAfter stops an engine that has failed because of a corrupt file, so that it can start again. The shutdown times

@@ -126,8 +126,8 @@ func assignStores(cfg *node.Config) error {
 	return nil
 }
 
-// cannotStart wraps a startup error with the remedy for its cause.
-func cannotStart(err error) error {
+// cannotStart wraps a startup error with the remedy for its cause. Only a node with a host agent can be repaired by an apply.
+func cannotStart(err error, withAgent bool) error {
 	e := &problem.Cause{What: "the engine cannot start", Why: err.Error(), Next: "Fix the cause and restart the engine; no data was lost."}
 	addr := "the address"
 	if op, ok := errors.AsType[*net.OpError](err); ok && op.Addr != nil {
@@ -163,9 +163,14 @@ func cannotStart(err error) error {
 	case errors.Is(err, vfs.ErrOlderStore):
 		e.Next = "Keep this store, and follow the instructions in the message."
 	case errors.Is(err, node.ErrLogDamaged), errors.Is(err, failover.ErrDamaged), errors.Is(err, store.ErrCorrupt):
-		e.Next = "If the other servers have a leader, they have the data: set replace_store to this store in the cluster's configuration " +
-			"and apply, or run holdfast operator reset-server here. Otherwise keep this store, which may be the last copy, and start them. " +
+		replace := "run holdfast operator reset-server here"
+		if withAgent {
+			replace = "set replace_store to this store in the cluster's configuration and apply, or " + replace
+		}
+		e.Next = "If the other servers have a leader, they have the data: " + replace + ". Otherwise keep this store, which may be the last copy, and start them. " +
 			"If no other server has the data, save what is intact with `holdfast snapshot salvage`, and restore that file or a backup into a new cluster."
+	case errors.Is(err, store.ErrNoIdentity) && !withAgent:
+		e.Next = "Mount the disk of the store. If it is lost, start the engine with an empty directory: the server joins as a new member."
 	case errors.Is(err, store.ErrNoIdentity):
 		e.Next = "Mount the disk of the store. If it is lost, apply the cluster again: the store is recreated, and the server joins as a new member."
 	}

@@ -92,10 +92,16 @@ func (r *reset) run(ctx context.Context, path string) error {
 	if err := r.approval.Confirm(command.Question{Text: "Reset this server? Type the cluster's name.", Answer: others.Cluster}); err != nil {
 		return err
 	}
+	_, statErr := os.Stat(r.dir)
+	noAgent := errors.Is(statErr, fs.ErrNotExist) || errors.Is(statErr, syscall.ENOTDIR)
 	if err := os.Rename(path, aside); err != nil {
-		return command.Refuse(err.Error(), "If it is a mount point, attach a blank disk to the server, and apply the cluster or run `holdfast agent replace-store`.")
+		next := "apply the cluster or run `holdfast agent replace-store`."
+		if noAgent {
+			next = "start the engine."
+		}
+		return command.Refuse(err.Error(), "If it is a mount point, attach a blank disk to the server, and "+next)
 	}
-	if _, err := os.Stat(r.dir); errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.ENOTDIR) { // the node has no agent
+	if noAgent {
 		fmt.Fprintln(r.Env.Stdout, r.Env.Hint("Start the engine as usual: it recreates the store. holdfast status shows when the server becomes a voter."))
 		return nil
 	}

@@ -70,7 +70,7 @@ func (ns Nodes) roles() map[string]health.Role {
 }
 
 func (n Node) health(role health.Role) health.Node {
-	h := health.Node{Name: n.Name, Role: role}
+	h := health.Node{Name: n.Name, Role: role, HostAgent: true}
 	if !n.Reachable() {
 		h.Reason = n.Err.Error()
 		return h

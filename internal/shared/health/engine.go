@@ -25,7 +25,7 @@ func (n *Node) findings(groups []group, now time.Time) []Finding {
 				all = append(all, g.member(n)...)
 			}
 		}
-		all = slices.Concat(all, Disks(n.Report, now), fillingDisks(n.Report), integrity(n.Report), reported(n.Report), overdueBackup(n, now))
+		all = slices.Concat(all, Disks(n.Report, now), fillingDisks(n.Report), n.integrity(), reported(n.Report), overdueBackup(n, now))
 	}
 	if n.Role == Client {
 		all = n.clientLinks(all, groups)
@@ -61,18 +61,22 @@ func (n *Node) process() []Finding {
 		return nil
 	case Unknown:
 		f.Kind, f.Summary = Unreachable, "the node could not be observed"
-		f.Remedy = RemedyUnreachable
+		f.Remedy = n.advise(
+			"Check that the machine is up and reachable. If its host agent has stopped, an apply starts it without restarting the engine.",
+			RemedyUnreachable)
 	case Starting:
 		f.Kind, f.Severity, f.Transient = EngineStarting, Warning, true
 		f.Summary, f.Remedy = "the engine is starting", "Wait until it has read its data. If it does not start, check its log."
 	case Unresponsive:
 		f.Kind, f.Summary, f.Detail = EngineUnresponsive, "the engine does not respond", "its process exists, and is suspended or hung"
-		f.Remedy = "An apply restarts it."
+		f.Remedy = n.advise("An apply restarts it.", "Restart the engine, and read its log.")
 	case Stopped:
-		f.Kind, f.Summary, f.Remedy = EngineStopped, "the engine is not running", "An apply starts it."
+		f.Kind, f.Summary = EngineStopped, "the engine is not running"
+		f.Remedy = n.advise("An apply starts it.", "Start the engine, and read its log.")
 	case Exited:
 		f.Kind, f.Summary = EngineExited, "the engine does not stay up"
-		f.Remedy = "An apply starts it, and fails if it exits again. Fix the cause first, unless this apply does."
+		f.Remedy = n.advise("An apply starts it, and fails if it exits again. Fix the cause first, unless this apply does.",
+			"Read the engine's log, fix the cause, and start it.")
 	case Held:
 		f.Kind, f.Summary = EngineHeld, "the engine was killed and is blocked in the kernel"
 		f.Remedy = "Check the node's disks. If a disk does not recover, restart the machine."
@@ -81,7 +85,8 @@ func (n *Node) process() []Finding {
 }
 
 // integrity reports corrupt logs, quarantines, and data that differs between servers.
-func integrity(r *api.NodeStores) (all []Finding) {
+func (n *Node) integrity() (all []Finding) {
+	r := n.Report
 	explained := slices.ContainsFunc(r.Problems, func(p api.Problem) bool { return KindOf(p.Kind) == Diverged })
 	otherCause := slices.ContainsFunc(r.Problems, func(p api.Problem) bool { return KindOf(p.Kind) == Quarantined })
 	for i := range r.Stores {
@@ -96,8 +101,8 @@ func integrity(r *api.NodeStores) (all []Finding) {
 			case p.Quarantined():
 				all = append(all, Finding{Kind: Quarantined, Severity: Critical, Partition: p.Name,
 					Summary: fmt.Sprintf("the server is quarantined because its data in partition %s differs from the majority", p.Name),
-					Remedy: fmt.Sprintf("Set replace_store = %q for this node and apply, or stop the engine and run `holdfast operator reset-server`. "+
-						"Any other apply fails until then.", s.ID)})
+					Remedy: n.advise(fmt.Sprintf("Set replace_store = %q for this node and apply, or stop the engine and run `holdfast operator reset-server`. "+
+						"Any other apply fails until then.", s.ID), "Stop the engine, and run `holdfast operator reset-server`.")})
 			case p.StateHash.Mismatch() && !explained:
 				all = append(all, Finding{Kind: Diverged, Severity: Critical, Partition: p.Name,
 					Summary: "the servers have different data in partition " + p.Name,

@@ -33,7 +33,7 @@ func lostWrites(n *Node, nodes []Node) (all []Finding) {
 			for _, l := range lostIn(p.StateHash) {
 				f := LostWritesOf(p.Name, l)
 				f.Node, f.Role = n.Name, n.Role
-				f.Remedy += " " + howToReplace(n.Report, p.Name)
+				f.Remedy += " " + n.advise(howToReplace(n.Report, p.Name), "Once its data is saved, `holdfast operator reset-server` replaces the store.")
 				if nodename.OfServer(l.Server) == n.Name && !slices.Contains(all, f) {
 					all = append(all, f)
 				}

@@ -13,7 +13,7 @@ import (
 // The remedies of the findings for which an alert exists. The runbook in examples/monitoring is
 // generated from them. Each consists of complete sentences.
 const (
-	RemedyUnreachable = "Check that the machine is up and reachable. If its host agent has stopped, an apply starts it without restarting the engine."
+	RemedyUnreachable = "Check that the machine is up and reachable. If its engine has stopped, start it, and read its log."
 	RemedyNoLeader    = "Check that a majority of the voters run and reach each other on the server port. Restart missing servers with their disks unchanged. " +
 		"If a majority is permanently lost, see `holdfast operator recover`."
 	RemedyNotServing = "If this lasts, check the other findings about it and the leader, and then the network link between them."
@@ -43,6 +43,14 @@ const (
 		"Backups on a server's own disk are lost with that server, so copy them to the share."
 	RemedyBackupFailing = "Fix the destination or this node's credentials for it. The node retries automatically."
 )
+
+// advise returns the remedy that fits a node's deployment. Only a cluster with host agents has an apply.
+func (n *Node) advise(withAgent, without string) string {
+	if n.HostAgent {
+		return withAgent
+	}
+	return without
+}
 
 // dataDiskName stands for the device in a remedy.
 const dataDiskName = "the data disk"

@@ -48,6 +48,7 @@ type Verdict struct {
 
 // Judge returns the health of the cluster that consists of nodes.
 func Judge(nodes []Node, now time.Time) Verdict {
+	nodes = withDeployment(nodes)
 	groups := groupsOf(nodes)
 	v := Verdict{Leaders: map[string]string{}, Ready: []string{}, Findings: []Finding{}}
 	for _, g := range groups {
@@ -118,6 +119,17 @@ func (v Verdict) needsAttention() bool {
 // Of returns the findings about the named node, or about the whole cluster for the empty string.
 func (v Verdict) Of(node string) []Finding {
 	return slices.DeleteFunc(slices.Clone(v.Findings), func(f Finding) bool { return f.Node != node })
+}
+
+// withDeployment returns a copy of the nodes in which all have HostAgent if one has an agent. A node that does not respond cannot
+// say so itself, and neither does a client node or a server of release 0.6.0.
+func withDeployment(nodes []Node) []Node {
+	hasAgents := slices.ContainsFunc(nodes, func(n Node) bool { return n.HostAgent || (n.Report != nil && n.Report.HostAgent) })
+	nodes = slices.Clone(nodes)
+	for i := range nodes {
+		nodes[i].HostAgent = hasAgents
+	}
+	return nodes
 }
 
 // observed reports whether the state of a majority of the voters is known.
@@ -210,6 +222,8 @@ type Node struct {
 	Report *api.NodeStores
 	// Leaderless is true for a client that is known to reach no leader.
 	Leaderless bool
+	// HostAgent means that the node is known to have a host agent, whatever its Report says.
+	HostAgent bool
 	// Host holds the findings of the node's host agent. Those that repeat the Report are ignored.
 	Host []Finding
 }

@@ -103,7 +103,7 @@ func (c *Checker) ownProblem(q *divergence.Quarantine) api.Problem {
 		What: fmt.Sprintf("this server stopped serving partition %s because its data differs from the majority", c.r.Name()),
 		Why:  q.Difference().String(),
 		Next: fmt.Sprintf("Stop the engine and run `holdfast operator reset-server -http-addr OTHER_SERVER %s`, "+
-			"or set replace_store in the cluster's configuration. Both keep the old data for inspection", shell.Operand(c.r.Log().StorePath)),
+			"which keeps the old data for inspection", shell.Operand(c.r.Log().StorePath)),
 		Failing: true,
 	}
 }
