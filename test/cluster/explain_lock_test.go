@@ -45,6 +45,7 @@ func TestExplainLock(t *testing.T) {
 		open, secret := restricted("jobs/open", http.StatusOK), restricted("jobs/secret", http.StatusForbidden)
 
 		session := c.putJSON(web, "PUT /v1/session/create", map[string]string{"Name": "reporter", "TTL": "10s", "LockDelay": "50s"})
+		before := time.Now().Truncate(time.Microsecond)
 		for _, key := range []string{"jobs/report/.lock", "jobs/open/.lock", "jobs/secret"} {
 			c.expectResponse(web, "PUT /v1/kv/"+key+asRoot+"&acquire="+session, "", http.StatusOK, "true")
 		}
@@ -54,6 +55,18 @@ func TestExplainLock(t *testing.T) {
 		}
 		if text := restricted("jobs/report", http.StatusOK); !strings.Contains(text, session) || strings.Contains(text, "reporter") {
 			t.Errorf("without permission for the session: %s", text)
+		}
+		since := e.Holders[0].Since
+		if since.Before(before) || since.After(time.Now()) {
+			t.Errorf("the lock is held since %v, but was requested at %v", since, before)
+		}
+		sinceMember := `"since":"` + since.Format(time.RFC3339Nano) + `"`
+		if text := restricted("jobs/report", http.StatusOK); !strings.Contains(text, sinceMember) {
+			t.Errorf("a reader of the key lacks the time: %s", text)
+		}
+		readable := `[{"key":"jobs/report/.lock","session":"` + session + `",` + sinceMember + `}]`
+		if text := restricted("jobs/&recurse", http.StatusOK); strings.TrimSpace(text) != readable {
+			t.Errorf("the list of locks is %s", text)
 		}
 		unchanged := func() {
 			t.Helper()

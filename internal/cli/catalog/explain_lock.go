@@ -45,10 +45,14 @@ func printLock(out io.Writer, e *api.LockExplanation) {
 }
 
 func printHolder(out io.Writer, h *api.LockHolder) {
-	printable.Fprintf(out, "\nSession:     %s\n", h.ID)
+	since := "unknown"
+	if !h.Since.IsZero() {
+		since = formatTime(h.Since)
+	}
+	printable.Fprintf(out, "\nSession:     %s\nHeld since:  %s\n", h.ID, since)
 	s := h.Session
 	if s == nil {
-		printable.Fprintf(out, "             Its details need session:read on its node.\n")
+		printable.Fprintf(out, "Details:     hidden, because they need session:read on its node\n")
 		return
 	}
 	checks := append([]string{}, s.NodeChecks...)

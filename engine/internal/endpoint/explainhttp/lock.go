@@ -27,9 +27,12 @@ const (
 	keyEffort, holderBytes = 32, 384
 )
 
-// Lock explains the lock on a key, or the one below it if that has more to tell.
+// Lock explains the lock on a key, or the one below it if that has more to tell. With ?recurse, it lists the locks under a prefix.
 func (e *Endpoints) Lock(w http.ResponseWriter, r *http.Request, p *request.Params) error {
 	ctx, key := r.Context(), r.URL.Query().Get("key")
+	if p.Recurse {
+		return e.list(w, r, p, key)
+	}
 	if key == "" {
 		return request.BadRequest("Missing key name: specify ?key")
 	}
@@ -109,7 +112,7 @@ func (e *Endpoints) explainLock(ctx context.Context, p *request.Params, key stri
 		if err != nil {
 			return nil, err
 		}
-		out.Holders = append(out.Holders, api.LockHolder{ID: id, Session: session})
+		out.Holders = append(out.Holders, api.LockHolder{ID: id, Session: session, Since: lock.Since})
 	}
 	return out, e.addLastLoss(ctx, p.Partition, out)
 }
