@@ -147,7 +147,7 @@ func (t *txn) removeRow(table tableID, key []byte) {
 // touch records the change of a row for blocking queries and for the catalog's index.
 func (t *txn) touch(table tableID, key []byte) {
 	t.changes.tables[table] = true
-	if table == tableNodes || table == tableServices || table == tableChecks {
+	if table == tableNodes || table == tableServices || table == tableChecks || table == tableACL {
 		t.touched = append(t.touched, rowRef{table, key})
 	}
 }

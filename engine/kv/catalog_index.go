@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"unicode"
 	"unsafe"
 
@@ -16,7 +17,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv/internal/wire"
 )
 
-// A catalogIndex finds the rows of the catalog that match a query without decoding the others. Only readers use it. It is
+// A catalogIndex finds the catalog's rows and the ACL objects that match a query without decoding the others. Only readers use it. It is
 // updated when an entry is committed, so no command depends on it, and it is in no snapshot, checksum or quota.
 //
 // The key of an entry is a term, followed by the name of a row. Its flags count the references to it.
@@ -30,6 +31,8 @@ import (
 //	t str service │ str folded tag  service  the instances of a service with a tag
 //	M                               node     the nodes whose metadata is too large to index
 //	T str service                   service  the instances whose tags are too large to index
+//	r str prefix │ str kind │ str name  ACL  the objects with a Reference (object_index.go)
+//	R str prefix                    ACL      the objects whose references are too large to index
 type catalogIndex struct {
 	entries btree.Tree
 	// journal has the changes after the catalog index recentFloor, and is nil until the first. The state includes as many of
@@ -48,6 +51,9 @@ const (
 	termTag            = 't'
 	termLargeMeta      = 'M'
 	termLargeTags      = 'T'
+
+	termReference       = 'r'
+	termLargeReferences = 'R'
 )
 
 // The quota does not count the index, so these limit the entries for a row's tags or metadata. Each entry repeats the
@@ -58,16 +64,18 @@ const (
 	entryOverhead  = 40  // bytes of an entry besides its key
 )
 
-// indexedTables are the tables whose rows have index entries.
+// indexedTables are the tables of the catalog whose rows have index entries. Those of tableACL have some too.
 var indexedTables = [...]tableID{tableNodes, tableServices, tableChecks}
 
 // A summary holds the fields of a node or service that readers need in order to select it.
 type summary struct {
 	name string // as it was registered
 	tags []string
+	// decoded is all that the summary of an ACL object has. Readers set it.
+	decoded atomic.Pointer[decodedJSON]
 }
 
-// A rowRef names a row of the catalog.
+// A rowRef names a row of the catalog, or an ACL object.
 type rowRef struct {
 	table tableID
 	name  []byte
@@ -110,6 +118,8 @@ func indexKeys(t tableID, name []byte, r *row) ([][]byte, *summary) {
 		return nodeKeys(name, r)
 	case tableServices:
 		return serviceKeys(name, r)
+	case tableACL:
+		return objectKeys(name, r)
 	}
 	return [][]byte{append(statusTerm(rowOf(t, r).status), name...)}, nil
 }
@@ -188,10 +198,12 @@ func tooLarge(keys [][]byte, name []byte, r *row) bool {
 	return size > maxIndexGrowth*rowBytes(name, r.value)
 }
 
-// add indexes a row that no reader can see yet.
+// add indexes a row. Readers can see only one that was indexed before, such as an ACL object that a restore has kept.
 func (x *catalogIndex) add(t tableID, name []byte, r *row) {
-	var keys [][]byte
-	keys, r.summary = indexKeys(t, name, r)
+	keys, sum := indexKeys(t, name, r)
+	if r.summary == nil && sum != nil {
+		r.summary = sum
+	}
 	for _, key := range keys {
 		old, _ := x.entries.Get(key)
 		x.entries.Put(btree.Item{Key: key, Flags: old.Flags + 1})
@@ -218,7 +230,9 @@ func (x *catalogIndex) update(was, is *state, touched []rowRef) {
 		if old == next {
 			continue
 		}
-		x.recordRow(is.news().changed, ref, old, next)
+		if ref.table != tableACL {
+			x.recordRow(is.news().changed, ref, old, next)
+		}
 		if ref.table == tableChecks && old != nil && next != nil && rowOf(tableChecks, old).status == rowOf(tableChecks, next).status {
 			continue // the most frequent write changes only a check's output
 		}
@@ -235,7 +249,7 @@ func (x *catalogIndex) update(was, is *state, touched []rowRef) {
 // newCatalogIndex indexes a state whose catalog no reader has seen.
 func newCatalogIndex(v *state) catalogIndex {
 	x := catalogIndex{recentFloor: v.news().changed}
-	for _, t := range indexedTables {
+	for _, t := range append(indexedTables[:], tableACL) {
 		v.tables[t].walk(nil, func(name []byte, r *row) bool {
 			x.add(t, name, r)
 			return false

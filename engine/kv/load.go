@@ -249,6 +249,12 @@ func (t *txn) adoptIndexes(l *load) {
 	t.linkOthers()
 	t.catalog = catalogIndex{entries: l.catalog.entries, recentFloor: t.news().changed}
 	t.base, t.touched = &state{tables: l.tables}, nil // the rest of the entry updates the index from this state
+
+	// The load has not indexed its ACL objects, because the restore may keep the current ones, or omit revoked ones.
+	t.base.tables[tableACL] = table{}
+	for _, name := range namesIn(&t.tables[tableACL], "") {
+		t.touched = append(t.touched, rowRef{tableACL, name})
+	}
 }
 
 // expireLoad discards an abandoned load.

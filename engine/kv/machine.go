@@ -38,7 +38,7 @@ type state struct {
 	tables [tables]table
 	held   table
 	links  links // derived from sessions and the catalog (catalog_links.go)
-	// catalog is derived from the catalog's tables. In a txn it is outdated until commit.
+	// catalog is derived from the catalog's tables and the ACL objects. In a txn it is outdated until commit.
 	catalog catalogIndex
 	// bytes estimates the memory of the current keys, and replaced that of all keys overwritten or deleted since the
 	// process started.
@@ -209,7 +209,7 @@ type txn struct {
 
 	initial  *state   // the state at begin
 	base     *state   // what the catalog's index reflects; it differs between replicas, so no command may read it
-	touched  []rowRef // the rows of the catalog that were written or deleted; the names alias the entry or the tables
+	touched  []rowRef // the indexed rows that were written or deleted; the names alias the entry or the tables
 	switched bool     // a restore has replaced the catalog
 }
 

@@ -50,6 +50,8 @@ type Object struct {
 	JSON           []byte
 	CreateIndex    uint64
 	ModifyIndex    uint64
+
+	summary *summary // of the row, for Decoded
 }
 
 // Values of TxnError.What for a refused operation on an object. They are part of the protocol between servers.
@@ -101,7 +103,10 @@ func ChangeObjects(ops ...TxnOp) (Command, error) {
 func (c Catalog) object(t tableID, name []byte, r *row) Object {
 	one := rowOf(t, r)
 	rows := &c.v.tables[t]
-	return Object{Name: string(name), Alias: string(one.ref), Session: string(one.session), JSON: one.json, CreateIndex: rows.of(r.create), ModifyIndex: rows.of(r.modify)}
+	return Object{
+		Name: string(name), Alias: string(one.ref), Session: string(one.session), JSON: one.json,
+		CreateIndex: rows.of(r.create), ModifyIndex: rows.of(r.modify), summary: r.summary,
+	}
 }
 
 // Object returns the object with the given name.
