@@ -147,15 +147,21 @@ func ForEnterprise(text string) bool {
 // Validate checks rules before they are stored. Unlike Parse, which must accept what earlier versions stored, it refuses
 // text that is costly to parse.
 func Validate(text string) error {
-	if len(text) <= MaxRules { // Parse reports the length, and an invalid encoding
+	_, _, err := Inspect(text)
+	return err
+}
+
+// Inspect is Validate, and also returns the results of Parse and of Warnings. It parses the text once.
+func Inspect(text string) (rules []Rule, warnings []string, err error) {
+	if len(text) <= MaxRules { // parse reports the length, and an invalid encoding
 		if decoded, err := textfile.Text([]byte(text)); err == nil {
 			if err := hcltext.CheckShape(decoded); err != nil {
-				return parseError("%w: write each rule as TYPE \"NAME\" { policy = \"read\" }", err)
+				return nil, nil, parseError("%w: write each rule as TYPE \"NAME\" { policy = \"read\" }", err)
 			}
 		}
 	}
-	_, err := Parse(text)
-	return err
+	p, err := parse(text)
+	return p.rules, p.warnings(), err
 }
 
 // decode reads a policy. It rejects repeated attributes, because the ignored one may be the one that was meant.
@@ -168,14 +174,7 @@ func decode(text []byte) (map[string]any, error) {
 	if textfile.IsJSON(text) {
 		once = textfile.Value.CheckUniqueKeys
 	}
-	tree, err := hcltext.Parse(text)
-	if err == nil {
-		err = once(tree)
-	}
-	if err != nil {
-		return nil, err
-	}
-	return hcltext.Map(text)
+	return hcltext.CheckedMap(text, once)
 }
 
 // attributesOnce is Value.CheckUniqueKeys for HCL, where blocks may repeat. It must not become stricter: a stored
@@ -242,9 +241,12 @@ func (p *policy) addUnnamed(resource Resource, value any) error {
 	case text == "": // Consul treats it as absent
 		return nil
 	}
-	access, err := accessOf(resource, resource.String(), text)
+	access, err := accessOf(resource, text)
+	if err != nil {
+		return parseError("%v = %w", resource, err)
+	}
 	p.rules = append(p.rules, Rule{Resource: resource, Access: access})
-	return err
+	return nil
 }
 
 // blocks returns v as a list. HCL decodes blocks to a list, whereas JSON may hold either a list or a single object.
@@ -284,17 +286,21 @@ func (p *policy) bodyOf(resource Resource, key, name string, body any) (Access, 
 	if !ok {
 		return 0, parseError("%s %q has no policy: write policy = \"read\"", key, name)
 	}
-	return accessOf(resource, fmt.Sprintf("%s %q", key, name), text)
+	granted, err := accessOf(resource, text)
+	if err != nil {
+		return 0, parseError("%s %q = %w", key, name, err)
+	}
+	return granted, nil
 }
 
-func accessOf(resource Resource, what, text string) (Access, error) {
+func accessOf(resource Resource, text string) (Access, error) {
 	a := Access(slices.Index(accesses[1:], strings.ToLower(text)) + 1)
 	if a == Unspecified || a == List && resource != Key {
 		choice := "read, write or deny"
 		if resource == Key {
 			choice = "read, list, write or deny"
 		}
-		return 0, parseError("%s = %q: write %s", what, text, choice)
+		return 0, fmt.Errorf("%q: write %s", text, choice)
 	}
 	return a, nil
 }
@@ -303,7 +309,10 @@ func accessOf(resource Resource, what, text string) (Access, error) {
 // and those with an asterisk in the name, which is not a wildcard.
 func Warnings(text string) []string {
 	p, _ := parse(text) // an invalid policy has no rules
-	var warnings []string
+	return p.warnings()
+}
+
+func (p *policy) warnings() (warnings []string) {
 	for _, what := range p.ignored {
 		warnings = append(warnings, what+" blocks neither grant nor deny anything, as in Consul's community edition: remove them")
 	}

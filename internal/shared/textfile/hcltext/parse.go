@@ -33,7 +33,7 @@ func Parse(text []byte) (tree textfile.Value, err error) {
 	if err != nil {
 		return tree, err
 	}
-	return c.value(&ast.ObjectType{List: list}, token.Pos{Line: 1, Column: 1}), nil
+	return c.document(list), nil
 }
 
 // Map decodes a document in HCL or JSON by the rules of Consul's configuration files: the HCL blocks of one name
@@ -47,9 +47,40 @@ func Map(text []byte) (m map[string]any, err error) {
 	}
 	defer new(converter).catch(&err)
 	list, err := parse(text)
-	if err == nil {
-		err = hcl.DecodeObject(&m, list)
+	if err != nil {
+		return nil, err
 	}
+	return decode(list)
+}
+
+// CheckedMap is Map for a document whose tree, as Parse returns it, passes a check. It parses HCL only once.
+func CheckedMap(text []byte, check func(textfile.Value) error) (m map[string]any, err error) {
+	if textfile.IsJSON(text) {
+		tree, err := Parse(text)
+		if err == nil {
+			err = check(tree)
+		}
+		if err != nil {
+			return nil, err
+		}
+		return Map(text)
+	}
+	var c converter
+	defer c.catch(&err)
+	list, err := parse(text)
+	if err == nil {
+		err = check(c.document(list))
+	}
+	if err != nil {
+		return nil, err
+	}
+	c = converter{} // the position of a panic in the decoder is not known
+	return decode(list)
+}
+
+// decode may panic.
+func decode(list *ast.ObjectList) (m map[string]any, err error) {
+	err = hcl.DecodeObject(&m, list)
 	if e, ok := errors.AsType[*strconv.NumError](err); ok { // it has no position
 		ast.Walk(list, func(n ast.Node) (ast.Node, bool) {
 			if l, ok := n.(*ast.LiteralType); ok && l.Token.Text == e.Num {
@@ -84,6 +115,10 @@ func (c *converter) catch(err *error) {
 	if recover() != nil {
 		*err = wrong(c.last, "this is not valid HCL: check its quotes and escape sequences")
 	}
+}
+
+func (c *converter) document(list *ast.ObjectList) textfile.Value {
+	return c.value(&ast.ObjectType{List: list}, token.Pos{Line: 1, Column: 1})
 }
 
 func (c *converter) value(n ast.Node, at token.Pos) textfile.Value {
