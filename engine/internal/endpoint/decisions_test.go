@@ -180,7 +180,7 @@ func TestExpandedTokenCarriesExactRules(t *testing.T) {
 	if err := json.Unmarshal([]byte(body), &expanded); err != nil {
 		t.Fatal(err)
 	}
-	if id := expanded.Identity(); id.May(aclrules.Service, "vault", aclrules.Write) || !id.May(aclrules.Service, "web", aclrules.Write) {
+	if id, ok := new(acl.Library).Identity(&expanded); !ok || id.May(aclrules.Service, "vault", aclrules.Write) || !id.May(aclrules.Service, "web", aclrules.Write) {
 		t.Errorf("wrong decision from %s", body)
 	}
 	if !strings.Contains(body, `"ExactRules":true`) {

@@ -6,7 +6,7 @@
 // A token is looked up by the SHA-256 of its secret; the secret itself is stored only on request (see secret.go). A token
 // has policies, directly or through roles. Parse reads their rules, Merge combines them into a Set, and an Identity performs
 // permission checks against it. An Authority caches an identity until its token, roles or policies change. Package
-// Package authz extracts tokens from requests and defines the permissions that each route requires.
+// authz extracts tokens from requests and defines the permissions that each route requires.
 package acl
 
 import (
@@ -19,7 +19,6 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/evict"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
@@ -47,16 +46,12 @@ type Authority struct {
 	// KeyList enables Mode.KeyList regardless of the cluster's settings.
 	KeyList bool
 
-	mu struct {
+	merged mergedSets
+	mu     struct {
 		sync.Mutex
-		known  map[string]*cachedIdentity // by the hash of the secret
-		parsed map[string][]aclrules.Rule // by ID and hash of the policy
-		merged map[string]*Set            // by the IDs and hashes of the policies
+		known map[string]*cachedIdentity // by the hash of the secret
 	}
 }
-
-// maxMerged limits the caches of parsed and of merged rules.
-const maxMerged = 10_000
 
 // Resolve resolves a secret in the given state. An empty secret selects the anonymous token. allows is the default policy.
 // It returns ErrUnknown if the token does not exist or has expired.
@@ -90,8 +85,8 @@ func (a *Authority) ResolveHash(c kv.Catalog, alias string, allows bool) (*Ident
 			}
 			return nil, ErrUnknown
 		}
-		policies := PoliciesOf(read, &token, a.Datacenter) // without the lock, so that other tokens do not wait for the decoding
-		id = a.remember(read, alias, &token, policies, mode)
+		id = a.merged.identity(&token, policiesOf(read, &token, a.Datacenter), mode) // without the lock, so that other tokens do not wait
+		id = a.remember(read, alias, id, mode)
 	}
 	if id.Expired(time.Now()) {
 		return nil, ErrUnknown
@@ -103,10 +98,11 @@ func (a *Authority) ResolveHash(c kv.Catalog, alias string, allows bool) (*Ident
 func (i *Identity) Expired(now time.Time) bool { return !i.Expires.IsZero() && !now.Before(i.Expires) }
 
 // TokenOf looks up a token by the hash of its secret. An empty hash selects the anonymous token, which always exists.
+// The result is as that of TokenIn.
 func TokenOf(c Objects, alias string) (api.ACLToken, bool) {
 	if alias == "" {
 		if o, ok := c.Object(kv.ACL, TokenPrefix+AnonymousID); ok {
-			return Decode[api.ACLToken](&o), true
+			return TokenIn(&o), true
 		}
 		return api.ACLToken{AccessorID: AnonymousID, Description: "Anonymous Token"}, true
 	}
@@ -114,7 +110,14 @@ func TokenOf(c Objects, alias string) (api.ACLToken, bool) {
 	if !ok || !strings.HasPrefix(o.Name, TokenPrefix) {
 		return api.ACLToken{}, false
 	}
-	return Decode[api.ACLToken](&o), true
+	return TokenIn(&o), true
+}
+
+// TokenIn returns the token that an object stores. All readers share what its slices and pointers refer to, and must not modify that.
+func TokenIn(o *kv.Object) api.ACLToken {
+	t := *kv.Decoded[api.ACLToken](o)
+	t.CreateIndex, t.ModifyIndex = o.CreateIndex, o.ModifyIndex
+	return t
 }
 
 // Decode unmarshals an object. It ignores unknown fields, which a newer version may have written.
@@ -124,89 +127,32 @@ func Decode[T any](o *kv.Object) T {
 	return v
 }
 
-// identityOf returns the identity of a token with its policies.
-func identityOf(t *api.ACLToken, policies []api.ACLPolicy, m Mode, merge func([]api.ACLPolicy) *Set) *Identity {
-	id := Manager(t.AccessorID)
-	manages := slices.ContainsFunc(policies, func(p api.ACLPolicy) bool { return p.ID == ManagementID })
-	if !manages || len(policies) > 1 {
-		id = NewIdentity(t.AccessorID, merge(policies).in(m), m.Allows)
-	}
-	id.Description = t.Description
-	if t.ExpirationTime != nil {
-		id.Created, id.Expires = t.CreateTime, *t.ExpirationTime
-	}
-	return id
-}
-
-func (a *Authority) mergeLocked(policies []api.ACLPolicy) *Set {
-	var b strings.Builder
-	for i := range policies {
-		b.WriteString(policies[i].ID)
-		b.WriteByte(0)
-		b.WriteString(policies[i].Hash)
-		b.WriteByte(0)
-	}
-	key := b.String()
-	set := a.mu.merged[key]
-	if set == nil {
-		all := make([][]aclrules.Rule, 0, len(policies))
-		for i := range policies {
-			all = append(all, a.rulesLocked(&policies[i]))
-		}
-		set = Merge(all...)
-		a.mu.merged = evict.Put(a.mu.merged, key, set, maxMerged, nil)
-	}
-	return set
-}
-
-// rulesLocked returns the parsed rules of a policy. A policy that fails to parse, which only a newer version can have
-// written, denies access to every resource.
-func (a *Authority) rulesLocked(p *api.ACLPolicy) []aclrules.Rule {
-	if known, ok := a.mu.parsed[p.ID+p.Hash]; ok {
-		return known
-	}
-	rules, err := Parse(p.Rules)
-	if err != nil {
-		rules = denyAll()
-	}
-	a.mu.parsed = evict.Put(a.mu.parsed, p.ID+p.Hash, rules, maxMerged, nil)
-	return rules
-}
-
-func denyAll() []aclrules.Rule {
-	var all []aclrules.Rule
-	for r := range aclrules.Resources {
-		all = append(all, aclrules.Rule{Resource: r, Prefix: r.Named(), Access: aclrules.Deny})
-	}
-	return all
-}
-
-// PoliciesOf returns the policies that apply to a token in a datacenter: its own, those of its roles, and those that its
+// policiesOf returns the policies that apply to a token in a datacenter: its own, those of its roles, and those that its
 // identities and templated policies stand for. Links to deleted policies and roles are skipped.
-func PoliciesOf(c Objects, t *api.ACLToken, datacenter string) []api.ACLPolicy {
-	return distinct(slices.DeleteFunc(granted(c, t), func(p api.ACLPolicy) bool {
+func policiesOf(c Objects, t *api.ACLToken, datacenter string) []heldPolicy {
+	return distinct(slices.DeleteFunc(granted(c, t), func(p heldPolicy) bool {
 		return len(p.Datacenters) > 0 && !slices.ContainsFunc(p.Datacenters, func(d string) bool { return strings.EqualFold(d, datacenter) })
 	}))
 }
 
 // granted returns the policies of a token in all datacenters. It may contain duplicates.
-func granted(c Objects, t *api.ACLToken) (all []api.ACLPolicy) {
+func granted(c Objects, t *api.ACLToken) (all []heldPolicy) {
 	own := api.ACLRole{Policies: t.Policies, ServiceIdentities: t.ServiceIdentities, NodeIdentities: t.NodeIdentities, TemplatedPolicies: t.TemplatedPolicies}
 	for _, r := range append([]api.ACLRole{own}, rolesOf(c, t)...) {
 		for _, l := range r.Policies {
-			if p, ok := Policy(c, l.ID); ok {
+			if p, ok := policyWith(c, l.ID); ok {
 				all = append(all, p)
 			}
 		}
 		for _, s := range r.ServiceIdentities {
-			all = append(all, servicePolicy(s))
+			all = append(all, unstored(servicePolicy(s)))
 		}
 		for _, n := range r.NodeIdentities {
-			all = append(all, nodePolicy(n))
+			all = append(all, unstored(nodePolicy(n)))
 		}
 		for i := range r.TemplatedPolicies {
 			if p, err := aclrules.Render(&r.TemplatedPolicies[i]); err == nil { // a template of a later version grants nothing
-				all = append(all, p)
+				all = append(all, unstored(p))
 			}
 		}
 	}
@@ -224,40 +170,29 @@ func rolesOf(c Objects, t *api.ACLToken) (all []api.ACLRole) {
 }
 
 // distinct removes all but the first policy with each ID.
-func distinct(policies []api.ACLPolicy) []api.ACLPolicy {
+func distinct(policies []heldPolicy) []heldPolicy {
 	seen := map[string]bool{}
-	return slices.DeleteFunc(policies, func(p api.ACLPolicy) bool {
+	return slices.DeleteFunc(policies, func(p heldPolicy) bool {
 		repeated := seen[p.ID]
 		seen[p.ID] = true
 		return repeated
 	})
 }
 
-// Policy looks up a policy by ID. The builtin policies always exist.
-func Policy(c Objects, id string) (api.ACLPolicy, bool) {
-	for _, p := range builtin {
-		if p.ID == id {
-			return p, true
-		}
-	}
-	o, ok := c.Object(kv.ACL, PolicyPrefix+id)
-	if !ok {
-		return api.ACLPolicy{}, false
-	}
-	p := Decode[api.ACLPolicy](&o)
-	p.CreateIndex, p.ModifyIndex = o.CreateIndex, o.ModifyIndex
-	return p, true
-}
-
-// Role looks up a role by ID.
+// Role looks up a role by ID. The result is as that of RoleIn.
 func Role(c Objects, id string) (api.ACLRole, bool) {
 	o, ok := c.Object(kv.ACL, RolePrefix+id)
 	if !ok {
 		return api.ACLRole{}, false
 	}
-	r := Decode[api.ACLRole](&o)
+	return RoleIn(&o), true
+}
+
+// RoleIn is TokenIn for a role.
+func RoleIn(o *kv.Object) api.ACLRole {
+	r := *kv.Decoded[api.ACLRole](o)
 	r.CreateIndex, r.ModifyIndex = o.CreateIndex, o.ModifyIndex
-	return r, true
+	return r
 }
 
 // servicePolicy returns the policy of a service identity, which may register the service and discover others.
@@ -280,11 +215,3 @@ func nodePolicy(n api.ACLNodeIdentity) api.ACLPolicy {
 }
 
 func policy(access string) map[string]string { return map[string]string{"policy": access} }
-
-// Policy names, role names and the hashes of secrets are all stored as aliases. Prefixes keep them from colliding.
-
-// PolicyAlias returns the kv.Object.Alias of a policy.
-func PolicyAlias(name string) string { return "policy " + name }
-
-// RoleAlias returns the kv.Object.Alias of a role.
-func RoleAlias(name string) string { return "role " + name }

@@ -44,10 +44,15 @@ func BootstrapResetIndex(c kv.Catalog) (index uint64, closed bool) {
 	if o, ok := c.Object(kv.ACL, kv.BootstrapName); ok {
 		return o.ModifyIndex, true
 	}
-	for _, o := range c.Objects(kv.ACL, TokenPrefix) {
-		t := Decode[api.ACLToken](&o)
+	holders := slices.Collect(c.MayRefer(TokenPrefix, kv.ToPolicy, ManagementID))
+	for role := range c.MayRefer(RolePrefix, kv.ToPolicy, ManagementID) {
+		holders = slices.AppendSeq(holders, c.MayRefer(TokenPrefix, kv.ToRole, strings.TrimPrefix(role.Name, RolePrefix)))
+	}
+	slices.SortFunc(holders, func(a, b kv.Object) int { return strings.Compare(a.Name, b.Name) }) // as in 0.6.0, the first one counts
+	for i := range holders {
+		t := TokenIn(&holders[i])
 		if Manages(c, &t) && (t.ExpirationTime == nil || time.Now().Before(*t.ExpirationTime)) {
-			return o.ModifyIndex, true
+			return t.ModifyIndex, true
 		}
 	}
 	return 0, false

@@ -6,7 +6,6 @@ package acl
 import (
 	"bytes"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -90,19 +89,17 @@ func (a *Authority) cachedLocked(c kv.Catalog, alias string, mode Mode) *Identit
 	return e.id
 }
 
-// remember builds and caches the identity of a token, unless a concurrent call has done so.
-func (a *Authority) remember(read *recorder, alias string, token *api.ACLToken, policies []api.ACLPolicy, mode Mode) *Identity {
+// remember caches and returns the identity of a token. If a concurrent call has cached one, it returns that instead.
+func (a *Authority) remember(read *recorder, alias string, id *Identity, mode Mode) *Identity {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	id := a.cachedLocked(read.state, alias, mode)
-	if id != nil {
-		return id
+	if first := a.cachedLocked(read.state, alias, mode); first != nil {
+		return first
 	}
 	if a.mu.known == nil {
 		a.mu.known = map[string]*cachedIdentity{}
 	}
 	a.sweepLocked(read.state)
-	id = identityOf(token, policies, mode, a.mergeLocked)
 	a.mu.known[alias] = &cachedIdentity{id: id, mode: mode, lookups: read.lookups, checked: aclIndex(read.state)}
 	return id
 }

@@ -8,8 +8,6 @@ import (
 	"fmt"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
@@ -152,39 +150,4 @@ func (i *Identity) CheckAll(r aclrules.Resource, prefix string, a aclrules.Acces
 		return nil
 	}
 	return fmt.Errorf("%w (required for every name with this prefix)", i.Denied(r, prefix, a))
-}
-
-// ExpandedToken is the response to a read of a token with ?expanded. That of /v1/acl/token/self has all that a client node
-// needs to decide as a server does.
-type ExpandedToken struct {
-	api.ACLExpandedToken
-	// ExactRules is always true. Without it, a client node of the previous release evaluates the rules more leniently.
-	ExactRules bool `json:",omitempty"`
-}
-
-// ExpandAll is like Expand, but includes the policies that apply only in other datacenters.
-func ExpandAll(c kv.Catalog, t *api.ACLToken, node string, allows bool) ExpandedToken {
-	return expand(c, t, distinct(granted(c, t)), node, allows)
-}
-
-// Expand returns a token with its roles, and its policies in a datacenter, as resolved by a node.
-func Expand(c kv.Catalog, t *api.ACLToken, datacenter, node string, allows bool) ExpandedToken {
-	return expand(c, t, PoliciesOf(c, t, datacenter), node, allows)
-}
-
-func expand(c kv.Catalog, t *api.ACLToken, policies []api.ACLPolicy, node string, allows bool) ExpandedToken {
-	e := ExpandedToken{ExactRules: true, ACLExpandedToken: api.ACLExpandedToken{
-		ACLToken: *t, ExpandedPolicies: policies, ExpandedRoles: rolesOf(c, t),
-		AgentACLDefaultPolicy: "deny", AgentACLDownPolicy: "deny", ResolvedByAgent: node,
-	}}
-	if allows {
-		e.AgentACLDefaultPolicy = "allow"
-	}
-	return e
-}
-
-// Identity returns the token's identity. It has no Mode.KeyList, because only servers list keys.
-func (e *ExpandedToken) Identity() *Identity {
-	mode := Mode{Allows: e.AgentACLDefaultPolicy == "allow"}
-	return identityOf(&e.ACLToken, e.ExpandedPolicies, mode, new(Authority).mergeLocked)
 }

@@ -4,6 +4,8 @@
 package acl
 
 import (
+	"iter"
+
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -19,22 +21,34 @@ func AuthMethod(c kv.Catalog, name string) (api.ACLAuthMethod, bool) {
 // BindingRule returns the binding rule of an ID.
 func BindingRule(c kv.Catalog, id string) (api.ACLBindingRule, bool) {
 	o, ok := c.Object(kv.ACL, RulePrefix+id)
-	return bindingRuleOf(&o), ok
+	return BindingRuleIn(&o), ok
 }
 
-// BindingRules returns the binding rules of an auth method, or all of them if its name is empty.
-func BindingRules(c kv.Catalog, method string) []api.ACLBindingRule {
-	all := []api.ACLBindingRule{}
-	for _, o := range c.Objects(kv.ACL, RulePrefix) {
-		if method == "" || o.Session == Owner(method) {
-			all = append(all, bindingRuleOf(&o))
-		}
+// BindingRules returns the binding rules of an auth method.
+func BindingRules(c kv.Catalog, method string) (all []api.ACLBindingRule) {
+	for o := range RuleObjects(c, method) {
+		all = append(all, BindingRuleIn(&o))
 	}
 	return all
 }
 
-func bindingRuleOf(o *kv.Object) api.ACLBindingRule {
-	r := Decode[api.ACLBindingRule](o)
+// RuleObjects yields the binding rules of an auth method, or all of them if its name is empty.
+func RuleObjects(c kv.Catalog, method string) iter.Seq[kv.Object] {
+	if method == "" {
+		return c.AllObjects(kv.ACL, RulePrefix)
+	}
+	return func(yield func(kv.Object) bool) {
+		for o := range c.MayRefer(RulePrefix, kv.ToMethod, method) {
+			if o.Session == Owner(method) && !yield(o) {
+				return
+			}
+		}
+	}
+}
+
+// BindingRuleIn returns the binding rule that an object stores.
+func BindingRuleIn(o *kv.Object) api.ACLBindingRule {
+	r := *kv.Decoded[api.ACLBindingRule](o)
 	r.CreateIndex, r.ModifyIndex = o.CreateIndex, o.ModifyIndex
 	return r
 }

@@ -51,6 +51,17 @@ func (i *Identity) IgnoringCase() *Identity {
 	return &folding
 }
 
+// DenyingByDefault returns the identity under the default policy "deny".
+func (i *Identity) DenyingByDefault() *Identity {
+	if i == nil || i.rules == nil {
+		return i
+	}
+	denying := *i
+	denying.allows = false
+	denying.rules = i.rules.in(Mode{KeyList: i.rules.mode.KeyList})
+	return &denying
+}
+
 // Enforcement is how the servers treat the tokens with which nodes write their services to the catalog. Its values are sent
 // to client nodes.
 type Enforcement string

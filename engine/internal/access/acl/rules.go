@@ -14,16 +14,17 @@ import (
 // Parse reads the rules of a policy.
 func Parse(text string) ([]aclrules.Rule, error) { return aclrules.Parse(text) }
 
-// LogWarnings logs the first of a policy's rules that is unlikely to do what its author meant.
-func LogWarnings(log hclog.Logger, p *api.ACLPolicy) {
-	if warnings := aclrules.Warnings(p.Rules); len(warnings) > 0 {
-		log.Warn("an ACL policy has rules that may not work as intended", "policy", p.Name, "rules", len(warnings), "first", warnings[0])
+// LogWarnings logs the first of the aclrules.Warnings of the policy with a name.
+func LogWarnings(log hclog.Logger, name string, warnings []string) {
+	if len(warnings) > 0 {
+		log.Warn("an ACL policy has rules that may not work as intended", "policy", name, "rules", len(warnings), "first", warnings[0])
 	}
 }
 
 // LogAllWarnings is LogWarnings for every stored policy, because a restore or a migration may have written it.
 func LogAllWarnings(log hclog.Logger, c kv.Catalog) {
 	for _, o := range c.Objects(kv.ACL, PolicyPrefix) {
-		LogWarnings(log, new(Decode[api.ACLPolicy](&o)))
+		p := Decode[api.ACLPolicy](&o)
+		LogWarnings(log, p.Name, aclrules.Warnings(p.Rules))
 	}
 }

@@ -130,8 +130,14 @@ func closeBootstrapForToken(c kv.Catalog, versions ...*api.ACLToken) []kv.TxnOp 
 // closeBootstrapForRole is closeBootstrap for a role with the policies that it has before or after a write.
 func closeBootstrapForRole(c kv.Catalog, id string, policies []api.ACLLink) []kv.TxnOp {
 	return closeBootstrap(c, func() bool {
-		return acl.HasManagement(policies) && slices.ContainsFunc(c.Objects(kv.ACL, acl.TokenPrefix), func(o kv.Object) bool {
-			return hasLink(acl.Decode[api.ACLToken](&o).Roles, id)
-		})
+		if !acl.HasManagement(policies) {
+			return false
+		}
+		for o := range c.MayRefer(acl.TokenPrefix, kv.ToRole, id) {
+			if hasLink(acl.TokenIn(&o).Roles, id) {
+				return true
+			}
+		}
+		return false
 	})
 }

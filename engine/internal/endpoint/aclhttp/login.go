@@ -112,11 +112,11 @@ func (e *Endpoints) grant(c kv.Catalog, t *api.ACLToken, bindings []login.Bindin
 		case api.BindTemplatedPolicy:
 			t.TemplatedPolicies = append(t.TemplatedPolicies, b.TemplatedPolicy())
 		case api.BindRole:
-			if link, ok := roleOf(c, "", b.Name); ok {
+			if link, ok := acl.RoleLink(c, "", b.Name); ok {
 				t.Roles = append(t.Roles, link)
 			}
 		case api.BindPolicy:
-			if link, ok := policyOf(c, "", b.Name); ok {
+			if link, ok := acl.PolicyLink(c, "", b.Name); ok {
 				t.Policies = append(t.Policies, link)
 			}
 		}
@@ -136,7 +136,7 @@ func (e *Endpoints) Logout(w http.ResponseWriter, r *http.Request, p *request.Pa
 	case !ok && relay.Retried(ctx): // the earlier attempt deleted it
 		relay.SetFinal(ctx, true)
 		return request.WriteJSON(w, true, p.Pretty)
-	case !ok, t.ExpirationTime != nil && !time.Now().Before(*t.ExpirationTime):
+	case !ok, hasExpired(&t):
 		return acl.ErrUnknown
 	case t.AuthMethod == "":
 		return fmt.Errorf("%w: the token was not created by a login", acl.ErrDenied)

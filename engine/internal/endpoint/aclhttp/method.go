@@ -109,12 +109,9 @@ func (e *Endpoints) BindingRules(w http.ResponseWriter, r *http.Request, p *requ
 	if err != nil {
 		return err
 	}
-	method := r.URL.Query().Get("authmethod")
-	return request.WriteObjects(w, r, p, c.AllObjects(kv.ACL, acl.RulePrefix), func(o *kv.Object) (api.ACLBindingRule, bool) {
-		if method != "" && o.Session != acl.Owner(method) {
-			return api.ACLBindingRule{}, false
-		}
-		return acl.BindingRule(c, strings.TrimPrefix(o.Name, acl.RulePrefix))
+	rules := acl.RuleObjects(c, r.URL.Query().Get("authmethod"))
+	return request.WriteObjects(w, r, p, rules, func(o *kv.Object) (api.ACLBindingRule, bool) {
+		return acl.BindingRuleIn(o), true
 	})
 }
 

@@ -6,7 +6,6 @@ package aclhttp
 import (
 	"fmt"
 	"net/http"
-	"slices"
 	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -31,27 +30,11 @@ func (e *Endpoints) Policies(w http.ResponseWriter, r *http.Request, p *request.
 			return err
 		}
 		return l.AddObjects(c.AllObjects(kv.ACL, acl.PolicyPrefix), func(o *kv.Object) (api.ACLPolicy, bool) {
-			one, _ := acl.Policy(c, strings.TrimPrefix(o.Name, acl.PolicyPrefix))
+			one := acl.PolicyIn(o)
 			one.Rules = ""
 			return one, true
 		})
 	})
-}
-
-// findPolicy looks up a policy by ID, or by name if id is empty.
-func findPolicy(c kv.Catalog, id, name string) (api.ACLPolicy, bool) {
-	if id == "" {
-		builtin := acl.Builtin()
-		if i := slices.IndexFunc(builtin, func(p api.ACLPolicy) bool { return p.Name == name }); i >= 0 {
-			return builtin[i], true
-		}
-		o, ok := c.Aliased(kv.ACL, acl.PolicyAlias(name))
-		if !ok {
-			return api.ACLPolicy{}, false
-		}
-		id = strings.TrimPrefix(o.Name, acl.PolicyPrefix)
-	}
-	return acl.Policy(c, id)
 }
 
 func (e *Endpoints) PolicyByName(w http.ResponseWriter, r *http.Request, p *request.Params) error {
@@ -59,10 +42,11 @@ func (e *Endpoints) PolicyByName(w http.ResponseWriter, r *http.Request, p *requ
 	if err != nil {
 		return err
 	}
-	policy, ok := findPolicy(c, "", strings.ReplaceAll(p.Rest, "%2F", "/")) // Consul's Go client escapes the name twice
+	link, ok := acl.PolicyLink(c, "", strings.ReplaceAll(p.Rest, "%2F", "/")) // Consul's Go client escapes the name twice
 	if !ok {
 		return notFound("policy")
 	}
+	policy, _ := acl.Policy(c, link.ID)
 	return request.WriteJSON(w, policy, p.Pretty)
 }
 
@@ -101,7 +85,8 @@ func (e *Endpoints) Policy(w http.ResponseWriter, r *http.Request, p *request.Pa
 	if err := checkName("Policy", policy.Name, aclrules.CheckPolicyName); err != nil {
 		return err
 	}
-	if err := aclrules.Validate(policy.Rules); err != nil {
+	rules, warnings, err := aclrules.Inspect(policy.Rules)
+	if err != nil {
 		return request.BadRequest("%v", err)
 	}
 	if policy.ID = p.Rest; policy.ID == "" {
@@ -126,8 +111,9 @@ func (e *Endpoints) Policy(w http.ResponseWriter, r *http.Request, p *request.Pa
 	if err != nil {
 		return err
 	}
-	acl.LogWarnings(e.node.Log, &policy)
+	acl.LogWarnings(e.node.Log, policy.Name, warnings)
 	o := e.written(r.Context(), acl.PolicyPrefix+policy.ID)
+	acl.KeepParsed(o, policy.Rules, rules)
 	policy.CreateIndex, policy.ModifyIndex = o.CreateIndex, o.ModifyIndex
 	return request.WriteJSON(w, policy, p.Pretty)
 }

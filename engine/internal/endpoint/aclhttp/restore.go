@@ -9,6 +9,7 @@ import (
 	"uuid"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
@@ -39,9 +40,9 @@ func asUpdate(op kv.TxnOp, revives bool) []kv.TxnOp {
 	return []kv.TxnOp{first, again}
 }
 
-// policyOrDeleted is policyOf for a role that is restored before its policies are.
+// policyOrDeleted is acl.PolicyLink for a role that is restored before its policies are.
 func policyOrDeleted(c kv.Catalog, id, name string) (api.ACLLink, bool) {
-	if link, exists := policyOf(c, id, name); exists {
+	if link, exists := acl.PolicyLink(c, id, name); exists {
 		return link, true
 	}
 	return api.ACLLink{ID: id, Name: name}, isID(id)

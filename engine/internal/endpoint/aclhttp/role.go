@@ -24,26 +24,18 @@ func (e *Endpoints) Roles(w http.ResponseWriter, r *http.Request, p *request.Par
 		return err
 	}
 	policy := r.URL.Query().Get("policy")
-	return request.WriteObjects(w, r, p, c.AllObjects(kv.ACL, acl.RolePrefix), func(o *kv.Object) (api.ACLRole, bool) {
-		role, _ := acl.Role(c, strings.TrimPrefix(o.Name, acl.RolePrefix))
+	candidates := c.AllObjects(kv.ACL, acl.RolePrefix)
+	if policy != "" {
+		candidates = c.MayRefer(acl.RolePrefix, kv.ToPolicy, policy)
+	}
+	return request.WriteObjects(w, r, p, candidates, func(o *kv.Object) (api.ACLRole, bool) {
+		role := acl.RoleIn(o)
 		if policy != "" && !hasLink(role.Policies, policy) {
 			return role, false
 		}
-		role.Policies = currentLinks(c, role.Policies, policyOf)
+		role.Policies = currentLinks(c, role.Policies, acl.PolicyLink)
 		return role, true
 	})
-}
-
-// findRole looks up a role by ID, or by name if id is empty.
-func findRole(c kv.Catalog, id, name string) (api.ACLRole, bool) {
-	if id == "" {
-		o, ok := c.Aliased(kv.ACL, acl.RoleAlias(name))
-		if !ok {
-			return api.ACLRole{}, false
-		}
-		id = strings.TrimPrefix(o.Name, acl.RolePrefix)
-	}
-	return acl.Role(c, id)
 }
 
 func (e *Endpoints) RoleByName(w http.ResponseWriter, r *http.Request, p *request.Params) error {
@@ -51,11 +43,12 @@ func (e *Endpoints) RoleByName(w http.ResponseWriter, r *http.Request, p *reques
 	if err != nil {
 		return err
 	}
-	role, ok := findRole(c, "", p.Rest)
+	link, ok := acl.RoleLink(c, "", p.Rest)
 	if !ok {
 		return notFound("role")
 	}
-	role.Policies = currentLinks(c, role.Policies, policyOf)
+	role, _ := acl.Role(c, link.ID)
+	role.Policies = currentLinks(c, role.Policies, acl.PolicyLink)
 	return request.WriteJSON(w, role, p.Pretty)
 }
 
@@ -73,7 +66,7 @@ func (e *Endpoints) Role(w http.ResponseWriter, r *http.Request, p *request.Para
 	case p.Rest != "" && !there && r.Method != http.MethodDelete && !restores(r):
 		return notFound("role")
 	case r.Method == http.MethodGet:
-		was.Policies = currentLinks(c, was.Policies, policyOf)
+		was.Policies = currentLinks(c, was.Policies, acl.PolicyLink)
 		return request.WriteJSON(w, was, p.Pretty)
 	case r.Method == http.MethodDelete:
 		authz.AuditDetail(r.Context(), "name", was.Name)
@@ -93,7 +86,7 @@ func (e *Endpoints) Role(w http.ResponseWriter, r *http.Request, p *request.Para
 	if err := checkName("Role", role.Name, aclrules.CheckRoleName); err != nil {
 		return err
 	}
-	find := policyOf
+	find := acl.PolicyLink
 	if restores(r) {
 		find = policyOrDeleted
 	}
@@ -135,16 +128,6 @@ func (e *Endpoints) Role(w http.ResponseWriter, r *http.Request, p *request.Para
 
 // A finder resolves an ID or a name to a link.
 type finder func(c kv.Catalog, id, name string) (api.ACLLink, bool)
-
-func policyOf(c kv.Catalog, id, name string) (api.ACLLink, bool) {
-	p, ok := findPolicy(c, id, name)
-	return api.ACLLink{ID: p.ID, Name: p.Name}, ok
-}
-
-func roleOf(c kv.Catalog, id, name string) (api.ACLLink, bool) {
-	r, ok := findRole(c, id, name)
-	return api.ACLLink{ID: r.ID, Name: r.Name}, ok
-}
 
 // resolveLinks resolves links to their stored form and removes duplicates. A link to a missing object is an error.
 func resolveLinks(c kv.Catalog, kind string, links []api.ACLLink, find finder) ([]api.ACLLink, error) {

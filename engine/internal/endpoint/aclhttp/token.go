@@ -8,6 +8,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"net/http"
 	"reflect"
 	"slices"
@@ -51,9 +52,12 @@ func tokenAt(c kv.Catalog, accessor string) (t api.ACLToken, hash string, ok boo
 		}
 		return t, "", ok
 	}
-	t = acl.Decode[api.ACLToken](&o)
-	t.CreateIndex, t.ModifyIndex = o.CreateIndex, o.ModifyIndex
-	return t, o.Alias, t.ExpirationTime == nil || time.Now().Before(*t.ExpirationTime)
+	t = acl.TokenIn(&o)
+	return t, o.Alias, !hasExpired(&t)
+}
+
+func hasExpired(t *api.ACLToken) bool {
+	return t.ExpirationTime != nil && !time.Now().Before(*t.ExpirationTime)
 }
 
 // expired returns operations that delete any expired token with the given accessor ID or secret hash, so that a new
@@ -62,7 +66,7 @@ func expired(c kv.Catalog, accessor, hash string) (ops []kv.TxnOp) {
 	named, _ := c.Object(kv.ACL, acl.TokenPrefix+accessor)
 	secret, _ := c.Aliased(kv.ACL, hash)
 	for _, o := range []kv.Object{named, secret} {
-		if t := acl.Decode[api.ACLToken](&o); t.ExpirationTime != nil && !time.Now().Before(*t.ExpirationTime) {
+		if o.Name != "" && hasExpired(new(acl.TokenIn(&o))) {
 			ops = append(ops, kv.ACL.DeleteIf(o.Name, o.ModifyIndex))
 		}
 	}
@@ -72,7 +76,7 @@ func expired(c kv.Catalog, accessor, hash string) (ops []kv.TxnOp) {
 // tokenForResponse prepares a token for a response: it has the current names of its policies and roles. If reveal
 // is set, it has its secret, provided that the cluster stores it.
 func tokenForResponse(c kv.Catalog, t api.ACLToken, reveal bool) api.ACLToken {
-	t.Policies, t.Roles = currentLinks(c, t.Policies, policyOf), currentLinks(c, t.Roles, roleOf)
+	t.Policies, t.Roles = currentLinks(c, t.Policies, acl.PolicyLink), currentLinks(c, t.Roles, acl.RoleLink)
 	if reveal {
 		o, _ := c.Object(kv.ACL, acl.TokenPrefix+t.AccessorID)
 		t.SecretID = acl.ReadableSecret(c, &o)
@@ -122,9 +126,9 @@ func (e *Endpoints) Tokens(w http.ResponseWriter, r *http.Request, p *request.Pa
 				return err
 			}
 		}
-		return l.AddObjects(c.AllObjects(kv.ACL, acl.TokenPrefix), func(o *kv.Object) (api.ACLToken, bool) {
-			t, _, ok := tokenAt(c, strings.TrimPrefix(o.Name, acl.TokenPrefix))
-			if !ok || t.AccessorID == acl.AnonymousID || !want.selects(&t) {
+		return l.AddObjects(want.candidates(c), func(o *kv.Object) (api.ACLToken, bool) {
+			t := acl.TokenIn(o)
+			if hasExpired(&t) || t.AccessorID == acl.AnonymousID || !want.selects(&t) {
 				return t, false
 			}
 			return tokenForResponse(c, t, reveal), true
@@ -134,6 +138,21 @@ func (e *Endpoints) Tokens(w http.ResponseWriter, r *http.Request, p *request.Pa
 
 // A tokenSelector has the parameters of a list of tokens. An empty one selects all.
 type tokenSelector struct{ method, policy, role, service string }
+
+// candidates yields the stored tokens that the selector may select.
+func (s tokenSelector) candidates(c kv.Catalog) iter.Seq[kv.Object] {
+	switch {
+	case s.method != "":
+		return c.MayRefer(acl.TokenPrefix, kv.ToMethod, s.method)
+	case s.service != "":
+		return c.MayRefer(acl.TokenPrefix, kv.ToService, s.service)
+	case s.role != "":
+		return c.MayRefer(acl.TokenPrefix, kv.ToRole, s.role)
+	case s.policy != "":
+		return c.MayRefer(acl.TokenPrefix, kv.ToPolicy, s.policy)
+	}
+	return c.AllObjects(kv.ACL, acl.TokenPrefix)
+}
 
 func (s tokenSelector) selects(t *api.ACLToken) bool {
 	return (s.method == "" || t.AuthMethod == s.method) && (s.policy == "" || hasLink(t.Policies, s.policy)) &&
@@ -157,7 +176,6 @@ func (e *Endpoints) Self(w http.ResponseWriter, r *http.Request, p *request.Para
 	management := []api.ACLLink{{ID: acl.ManagementID, Name: acl.ManagementName}}
 	switch {
 	case ok:
-		t, _, _ = tokenAt(c, t.AccessorID) // with its indexes
 	case id != nil && id.Accessor == acl.InitialManagementName:
 		t = api.ACLToken{AccessorID: acl.InitialManagementName, Policies: management}
 	default: // the node's owner token, which is not expanded, because it grants nothing on a client node
@@ -169,7 +187,11 @@ func (e *Endpoints) Self(w http.ResponseWriter, r *http.Request, p *request.Para
 		return request.WriteJSON(w, out, p.Pretty)
 	}
 	_, allows := e.guard.Access.On()
-	return request.WriteJSON(w, acl.Expand(c, &out, e.node.Datacenter, e.node.Name(), allows), p.Pretty)
+	expand := acl.Expand
+	if r.URL.Query().Has(acl.BriefParameter) {
+		expand = acl.ExpandBriefly
+	}
+	return request.WriteJSON(w, expand(c, &out, e.node.Datacenter, e.node.Name(), allows), p.Pretty)
 }
 
 // dateRefusal adds the ACL index to the refusal of a token, so that a client node can tell it from older and newer answers.
@@ -238,7 +260,7 @@ func (e *Endpoints) readToken(w http.ResponseWriter, r *http.Request, p *request
 	expanded := acl.ExpandAll(c, &out, e.node.Name(), allows).ACLExpandedToken
 	for i := range expanded.ExpandedRoles {
 		role := &expanded.ExpandedRoles[i]
-		role.Policies = currentLinks(c, role.Policies, policyOf)
+		role.Policies = currentLinks(c, role.Policies, acl.PolicyLink)
 	}
 	return request.WriteJSON(w, expanded, p.Pretty)
 }
@@ -338,10 +360,10 @@ func completeToken(ctx context.Context, c kv.Catalog, t, was *api.ACLToken, isNe
 		t.SecretID, t.AuthMethod = strings.ToLower(t.SecretID), was.AuthMethod
 		t.AccessorID, t.CreateTime, t.ExpirationTime, t.Local = was.AccessorID, was.CreateTime, was.ExpirationTime, was.Local
 	}
-	if t.Policies, err = resolveLinks(c, "policy", t.Policies, policyOf); err != nil {
+	if t.Policies, err = resolveLinks(c, "policy", t.Policies, acl.PolicyLink); err != nil {
 		return err
 	}
-	if t.Roles, err = resolveLinks(c, "role", t.Roles, roleOf); err != nil {
+	if t.Roles, err = resolveLinks(c, "role", t.Roles, acl.RoleLink); err != nil {
 		return err
 	}
 	if err := checkIdentities(t.ServiceIdentities, t.NodeIdentities); err != nil {
@@ -485,7 +507,7 @@ func (req *tokenRequest) checkClone(c kv.Catalog, was *api.ACLToken) error {
 	switch {
 	case was.AuthMethod != "":
 		return request.BadRequest("Cannot clone a token created from an auth method: log in again")
-	case req.changesExpiration(was), differs(req.Policies, was.Policies, policyOf), differs(req.Roles, was.Roles, roleOf),
+	case req.changesExpiration(was), differs(req.Policies, was.Policies, acl.PolicyLink), differs(req.Roles, was.Roles, acl.RoleLink),
 		len(req.ServiceIdentities) > 0 && !reflect.DeepEqual(req.ServiceIdentities, was.ServiceIdentities),
 		invalid != nil, len(templated) > 0 && !reflect.DeepEqual(templated, was.TemplatedPolicies),
 		len(req.NodeIdentities) > 0 && !slices.Equal(req.NodeIdentities, was.NodeIdentities):

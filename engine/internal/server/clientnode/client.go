@@ -143,7 +143,10 @@ func (c *Client) start() error {
 		Context: c.ctx, Servers: c.servers.List, Window: c.cfg.RetryWindow, Number: c.number, Observe: c.access.observe, Logger: c.log.Named("relay"),
 		Traits: routes.Traits, Conns: transport, OnStatus: c.onStatus, Metrics: telemetry.Process(),
 	}
-	c.relay.Transport = &lineageTransport{Transport: transport, log: c.log, recovered: c.relay.Recheck}
+	c.relay.Transport = &lineageTransport{Transport: transport, log: c.log, recovered: func() {
+		c.access.expireAll() // the ACL index may repeat with other contents
+		c.relay.Recheck()
+	}}
 	c.servers.Relay, c.access.relay = c.relay, c.relay
 	c.views = c.newViews()
 	c.access.viewed = c.views.HasToken

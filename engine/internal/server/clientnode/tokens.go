@@ -9,15 +9,12 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"strconv"
 	"sync"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/evict"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/keyedsem"
@@ -38,11 +35,13 @@ type tokenCache struct {
 	config acl.Config
 	// lookups holds the token checks that lookUp has in progress, and confirmations holds those of Exists. Both are keyed
 	// by the hash of the secret.
-	lookups, confirmations flights[*acl.Identity]
+	lookups       flights[*acl.Identity]
+	confirmations flights[string]
 	// confirming limits the requests of Exists at a server. Only maxConfirming per address enter its queue, so a backlog
 	// from one address delays another by one round at most.
 	confirming keyedsem.Queues[struct{}]
 	byAddress  keyedsem.Queues[string]
+	policies   acl.Library
 
 	// Each has depth 1, and is never closed.
 	failed  chan struct{} // check → follow
@@ -60,6 +59,7 @@ type tokenCache struct {
 		known  map[string]resolved    // by the hash of the secret
 		exists map[string]string      // the accessors of the tokens that Exists has confirmed, by the hash of the secret
 		orders map[string]*checkOrder // of the tokens with checks in progress, by the hash of the secret
+		latest *aclState              // of the last current answer that was cached; may be nil
 	}
 }
 
@@ -67,6 +67,9 @@ type resolved struct {
 	id    *acl.Identity
 	index uint64 // of the answer
 	until time.Time
+	// state is the one from which the answer is, if the checks of other tokens may confirm it until sharedUntil. Otherwise it is nil.
+	state       *aclState
+	sharedUntil time.Time
 }
 
 // before reports whether a token was last confirmed earlier than another.
@@ -83,8 +86,9 @@ type checkOrder struct {
 
 // A tokenCheck is a check whose response may be cached.
 type tokenCheck struct {
-	order  *checkOrder
-	number uint64
+	order   *checkOrder
+	number  uint64
+	started time.Time
 }
 
 const (
@@ -136,6 +140,7 @@ func (a *tokenCache) expireAll() {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.mu.off = time.Time{}
+	a.mu.latest = nil
 	for hash, was := range a.mu.known {
 		a.mu.known[hash] = resolved{id: was.id, index: was.index}
 	}
@@ -150,23 +155,25 @@ func (a *tokenCache) Exists(ctx context.Context, secret string) bool {
 	if exists || off {
 		return exists
 	}
-	accessor := "sha256:" + hash[:16] // a view does not have the accessor
+	accessor := unnamed(hash) // a view does not have the accessor
 	if a.viewed == nil || !a.viewed(secret) {
 		address := ""
 		if conn := admission.ConnOf(ctx); conn != nil {
 			address = conn.Peer.Name()
 		}
-		id, _, _ := a.confirmations.do(ctx, hash, func(ctx context.Context) (*acl.Identity, error) { return a.confirm(ctx, address, secret) })
-		if id == nil { // the request itself reports the error
+		accessor, _, _ = a.confirmations.do(ctx, hash, func(ctx context.Context) (string, error) { return a.confirm(ctx, address, secret) })
+		if accessor == "" { // the request itself reports the error
 			return false
 		}
-		accessor = cmp.Or(id.Accessor, accessor)
 	}
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	a.mu.exists = evict.Put(a.mu.exists, hash, accessor, maxResolved, nil)
 	return true
 }
+
+// unnamed stands for the accessor of a token of which only the hash of the secret is known.
+func unnamed(hash string) string { return "sha256:" + hash[:16] }
 
 // Accessor returns the accessor ID of a token that the servers have confirmed, or the empty string.
 func (a *tokenCache) Accessor(secret string) string {
@@ -179,22 +186,26 @@ func (a *tokenCache) Accessor(secret string) string {
 	return a.mu.exists[hash]
 }
 
-// confirm asks a server about a token for Exists, on behalf of the client at an address.
-func (a *tokenCache) confirm(ctx context.Context, address, secret string) (*acl.Identity, error) {
+// confirm asks a server about a token for Exists, on behalf of the client at an address. It returns the accessor, or the empty
+// string if the token is not known to exist.
+func (a *tokenCache) confirm(ctx context.Context, address, secret string) (string, error) {
 	ctx, cancel := context.WithTimeout(ctx, tokenTime)
 	defer cancel()
 	leave, err := a.byAddress.Take(ctx, address, maxConfirming)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	defer leave()
 	done, err := a.confirming.Take(ctx, struct{}{}, maxConfirming)
 	if err != nil {
-		return nil, err
+		return "", err
 	}
 	defer done()
-	got, err := resolveToken(ctx, a.relay, "cluster", secret, true)
-	return got.id, err
+	got, err := fetchToken(ctx, a.relay, "cluster", secret, tokenQuery{stale: true, brief: true})
+	if got.token == nil {
+		return "", err
+	}
+	return cmp.Or(got.token.AccessorID, unnamed(acl.HashSecret(secret))), nil
 }
 
 // lookUp returns a token's identity from the cache or the servers. Concurrent callers share one check.
@@ -208,8 +219,9 @@ func (a *tokenCache) lookUp(ctx context.Context, secret string) (*acl.Identity, 
 	if !known && a.mu.mode != aclOff { // there is nothing to fall back on
 		timeout = max(timeout, a.relay.Window)
 	}
+	fresh := known && a.freshLocked(was, time.Now())
 	a.mu.Unlock()
-	if known && time.Now().Before(was.until) && !was.id.Expired(time.Now()) {
+	if fresh {
 		return was.id, nil
 	}
 	check := func(ctx context.Context) (*acl.Identity, error) { return a.check(ctx, secret, timeout) }
@@ -234,7 +246,7 @@ func (a *tokenCache) beginCheck(hash string) (check *tokenCheck, end func()) {
 	}
 	order.running++
 	order.last++
-	return &tokenCheck{order: order, number: order.last}, func() {
+	return &tokenCheck{order: order, number: order.last, started: time.Now()}, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if order.running--; order.running == 0 {
@@ -368,8 +380,7 @@ func (a *tokenCache) ask(ctx context.Context, secret string) (answer, error) {
 func (a *tokenCache) askStale(ctx context.Context, secret string) (answer, error) {
 	got, err := a.query(ctx, a.relay, "cluster", secret, true)
 	if err == nil && got.mode == aclAllow && a.currentMode() == aclDeny && !a.config.Deny {
-		got.token.AgentACLDefaultPolicy = "deny"
-		got.id = got.token.Identity()
+		got.id = got.id.DenyingByDefault()
 		got.mode = aclDeny
 	}
 	return got, err
@@ -380,7 +391,7 @@ func (a *tokenCache) askStale(ctx context.Context, secret string) (answer, error
 // query has moved it.
 func (a *tokenCache) query(ctx context.Context, via http.RoundTripper, server, secret string, stale bool) (answer, error) {
 	before := a.currentMemory().floor
-	got, err := resolveToken(ctx, via, server, secret, stale)
+	got, err := a.resolveToken(ctx, via, server, secret, stale)
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	cached := a.mu.known[acl.HashSecret(secret)]
@@ -410,47 +421,14 @@ func (a *tokenCache) adopt(secret string, got *answer, confirmed time.Time, chec
 	case check.number > check.order.outdated:
 		check.order.outdated = check.number
 		entry, hash := resolved{id: got.id, index: got.index}, acl.HashSecret(secret)
+		state := a.confirmStateLocked(got, check.started)
 		if check.number > check.order.expired {
 			entry.until = now.Add(tokenTime)
+			if dependsOnStateAlone(got.id) {
+				entry.state, entry.sharedUntil = state, now.Add(sharedTime)
+			}
 		}
 		a.mu.known = evict.Put(a.mu.known, hash, entry, maxResolved, resolved.before)
 	}
 	return true
-}
-
-// An answer is what a server reports about a token.
-type answer struct {
-	token *acl.ExpandedToken // nil if ACLs are off
-	id    *acl.Identity      // of token
-	mode  aclMode
-	index uint64 // of the server's ACL objects, also with acl.ErrUnknown; 0 if it reports none
-	stale bool   // the server may have no leader
-}
-
-// resolveToken asks a server about a token.
-func resolveToken(ctx context.Context, via http.RoundTripper, server, secret string, stale bool) (answer, error) {
-	url := "http://" + server + "/v1/acl/token/self?expanded"
-	if stale {
-		url += "&stale"
-	}
-	client := jsonclient.Client{Transport: via, Header: http.Header{"X-Consul-Token": {secret}}, MaxBytes: maxResponse}
-	resp, err := client.Get(ctx, url)
-	if err != nil {
-		return answer{}, err
-	}
-	if resp.Header.Get(api.SetupHeader) != "" {
-		return answer{}, contract.ErrSetupPending
-	}
-	index, _ := strconv.ParseUint(resp.Header.Get("X-Consul-Index"), 10, 64) // 0 without the header
-	switch resp.Status {
-	case http.StatusUnauthorized:
-		return answer{mode: aclOff, stale: stale}, nil
-	case http.StatusForbidden:
-		return answer{index: index}, acl.ErrUnknown
-	}
-	var t acl.ExpandedToken
-	if err := resp.Decode(&t); err != nil {
-		return answer{}, fmt.Errorf("resolving the token: %w", err)
-	}
-	return answer{token: &t, id: t.Identity(), mode: aclModeOf(t.AgentACLDefaultPolicy), index: index, stale: stale}, nil
 }
