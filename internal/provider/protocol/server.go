@@ -10,6 +10,7 @@ package protocol
 import (
 	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -53,7 +54,8 @@ func quietSDK() error {
 	if cmp.Or(os.Getenv("TF_LOG"), os.Getenv("TF_LOG_PROVIDER"), os.Getenv("TF_LOG_SDK"), os.Getenv("TF_LOG_PATH")) != "" {
 		return nil
 	}
-	return os.Setenv("TF_LOG_SDK", "off")
+	// A subsystem without a level of its own collects the fields of every line before the root's level discards it.
+	return errors.Join(os.Setenv("TF_LOG_SDK", "off"), os.Setenv("TF_LOG_SDK_FRAMEWORK", "off"), os.Setenv("TF_LOG_SDK_PROTO", "off"))
 }
 
 // New returns the protocol server for p, with typed schemas. Terraform talks to it through package strict.

@@ -28,7 +28,7 @@ func (s *server) UpgradeResourceState(ctx context.Context, req *tfprotov6.Upgrad
 	if err != nil || resp.UpgradedState == nil {
 		return resp, err
 	}
-	kind := s.schemas.resources[req.TypeName].Type().TerraformType(ctx)
+	_, kind := s.schemas.resources[req.TypeName]()
 	state, err := resp.UpgradedState.Unmarshal(kind)
 	if err != nil {
 		return nil, fmt.Errorf("decode the state: %w", err)

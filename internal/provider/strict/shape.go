@@ -4,13 +4,13 @@
 package strict
 
 import (
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
 	"strconv"
 
 	"github.com/hashicorp/terraform-plugin-go/tfprotov6"
+	"github.com/hashicorp/terraform-plugin-go/tftypes"
 	"github.com/zclconf/go-cty/cty"
 )
 
@@ -57,12 +57,8 @@ func objectShape(attributes []*tfprotov6.SchemaAttribute) (*shape, error) {
 // valueShape returns the shape of an attribute's value.
 func valueShape(a *tfprotov6.SchemaAttribute) (*shape, error) {
 	if a.NestedType == nil {
-		text, err := json.Marshal(a.Type)
-		if err != nil {
-			return nil, err
-		}
-		s := &shape{}
-		return s, json.Unmarshal(text, &s.constraint)
+		constraint, err := ctyType(a.Type)
+		return &shape{constraint: constraint}, err
 	}
 	object, err := objectShape(a.NestedType.Attributes)
 	if err != nil {
@@ -78,6 +74,43 @@ func valueShape(a *tfprotov6.SchemaAttribute) (*shape, error) {
 		return &shape{constraint: cty.Map(object.constraint), element: object}, nil
 	}
 	return object, nil
+}
+
+// ctyType converts the type of an attribute without nested attributes.
+func ctyType(t tftypes.Type) (cty.Type, error) {
+	collection := func(of func(cty.Type) cty.Type, element tftypes.Type) (cty.Type, error) {
+		converted, err := ctyType(element)
+		return of(converted), err
+	}
+	switch t := t.(type) {
+	case tftypes.List:
+		return collection(cty.List, t.ElementType)
+	case tftypes.Set:
+		return collection(cty.Set, t.ElementType)
+	case tftypes.Map:
+		return collection(cty.Map, t.ElementType)
+	case tftypes.Object:
+		attributes := make(map[string]cty.Type, len(t.AttributeTypes))
+		for name, attribute := range t.AttributeTypes {
+			converted, err := ctyType(attribute)
+			if err != nil {
+				return cty.NilType, err
+			}
+			attributes[name] = converted
+		}
+		return cty.ObjectWithOptionalAttrs(attributes, sortedKeys(t.OptionalAttributes)), nil
+	}
+	switch {
+	case t.Is(tftypes.String):
+		return cty.String, nil
+	case t.Is(tftypes.Number):
+		return cty.Number, nil
+	case t.Is(tftypes.Bool):
+		return cty.Bool, nil
+	case t.Is(tftypes.DynamicPseudoType):
+		return cty.DynamicPseudoType, nil
+	}
+	return cty.NilType, fmt.Errorf("the type %s is not supported", t)
 }
 
 // typed returns the type of the shape's values.

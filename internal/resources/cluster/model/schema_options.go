@@ -4,7 +4,9 @@
 package model
 
 import (
+	"maps"
 	"reflect"
+	"sync"
 
 	"github.com/hashicorp/terraform-plugin-framework-validators/int64validator"
 	"github.com/hashicorp/terraform-plugin-framework/resource/schema"
@@ -18,13 +20,14 @@ import (
 )
 
 // optionAttributes are the attributes of options.Options. They have no defaults, so that an omitted one stays null.
-func optionAttributes() map[string]schema.Attribute {
+// All callers share the result, including its nested maps, and must not modify it.
+var optionAttributes = sync.OnceValue(func() map[string]schema.Attribute {
 	return attributesOf(reflect.TypeFor[options.Options]())
-}
+})
 
 // clusterOptionAttributes omits those that only a pool has.
 func clusterOptionAttributes() map[string]schema.Attribute {
-	all := optionAttributes()
+	all := maps.Clone(optionAttributes())
 	for f := range reflect.TypeFor[options.Options]().Fields() {
 		if f.Tag.Get("on") == "pools" {
 			delete(all, f.Tag.Get("tfsdk"))
