@@ -86,6 +86,9 @@ func ReadArchiveTokens(r io.Reader) ([]ArchiveToken, error) {
 	return tokens, nil
 }
 
+// ReadArchiveMeta verifies only the checksum of the whole file. It is for an archive that a server is about to read and verify.
+func ReadArchiveMeta(f io.ReadSeeker) (*ArchiveMeta, error) { return backup.ReadMeta(f) }
+
 // ReadArchive reads and verifies a whole archive. Unless key is nil, it is called with the name and encoded
 // size of each key, before verification is complete.
 func ReadArchive(f io.ReadSeeker, key func(name string, size int)) (*ArchiveMeta, error) {

@@ -111,17 +111,29 @@ func TestEveryBitCounts(t *testing.T) {
 			if _, err := contents(b); err == nil {
 				t.Errorf("flipping bit %d of byte %d was not detected", bit, i)
 			}
+			if _, err := ReadMeta(bytes.NewReader(b)); err == nil {
+				t.Errorf("ReadMeta missed the flip of bit %d of byte %d", bit, i)
+			}
 		}
 	}
 	for i := range whole {
 		if _, err := ReadFile(bytes.NewReader(whole[:i]), Visitor{}); err == nil {
 			t.Errorf("truncation to %d of %d bytes was not detected", i, len(whole))
 		}
+		if _, err := ReadMeta(bytes.NewReader(whole[:i])); err == nil {
+			t.Errorf("ReadMeta missed the truncation to %d of %d bytes", i, len(whole))
+		}
 	}
 	for _, more := range [][]byte{{0}, whole} {
 		if _, err := contents(append(bytes.Clone(whole), more...)); err == nil {
 			t.Errorf("%d appended bytes were not detected", len(more))
 		}
+		if _, err := ReadMeta(bytes.NewReader(append(bytes.Clone(whole), more...))); err == nil {
+			t.Errorf("ReadMeta missed %d appended bytes", len(more))
+		}
+	}
+	if m, err := ReadMeta(bytes.NewReader(whole)); err != nil || len(m.Partitions) != 1 || m.Partitions[0].Name != "p" {
+		t.Errorf("ReadMeta of the intact archive: %+v, %v", m, err)
 	}
 }
 

@@ -94,6 +94,27 @@ func ReadFile(f io.ReadSeeker, v Visitor) (*Meta, error) {
 	return nil, err
 }
 
+// ReadMeta returns the metadata of a file that is exactly as it was written, which its seal proves. It does not decompress the
+// keys, so it misses a mistake of the writer. That suffices only if the file's recipient calls Read.
+func ReadMeta(f io.ReadSeeker) (*Meta, error) {
+	var meta *Meta
+	found := errors.New("the metadata was read")
+	_, err := ReadFile(f, Visitor{Meta: func(m *Meta) error {
+		meta = m
+		return found
+	}})
+	if !errors.Is(err, found) {
+		return nil, err
+	}
+	if _, err := f.Seek(0, io.SeekStart); err != nil {
+		return nil, err
+	}
+	if _, err := io.Copy(io.Discard, checksum.NewReader(f)); err != nil {
+		return nil, err
+	}
+	return meta, nil
+}
+
 // classifyError converts an error from decoding u to the error that Read returns. class is the error to wrap if no more specific
 // cause is known.
 func classifyError(u *checksum.Reader, err, class error) error {

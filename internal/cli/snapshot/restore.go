@@ -85,8 +85,8 @@ func (o *snapshotRestore) run(ctx context.Context, file string) error {
 	if err != nil {
 		return err
 	}
-	defer func() { _ = f.Close() }() // it was only read
-	m, plain, err := checkSnapshot(ctx, f, o.identity, nil)
+	defer func() { _ = f.Close() }()                                            // it was only read
+	m, plain, err := checkSnapshot(ctx, f, o.identity, offline.ReadArchiveMeta) // the server verifies the keys before it replaces any
 	if err != nil {
 		return err
 	}

@@ -68,18 +68,18 @@ func readSnapshot(ctx context.Context, args []string, identity archive.IdentityF
 		return nil, err
 	}
 	defer func() { _ = f.Close() }() // read-only
-	m, _, err := checkSnapshot(ctx, f, identity, key)
+	m, _, err := checkSnapshot(ctx, f, identity, func(r io.ReadSeeker) (*offline.ArchiveMeta, error) { return offline.ReadArchive(r, key) })
 	return m, err
 }
 
-// checkSnapshot verifies a file, and returns its plaintext.
-func checkSnapshot(ctx context.Context, f *os.File, identity archive.IdentityFile, key func(name string, size int)) (*offline.ArchiveMeta, *io.SectionReader, error) {
+// checkSnapshot verifies a file with the given function, and returns its plaintext.
+func checkSnapshot(ctx context.Context, f *os.File, identity archive.IdentityFile, verify func(io.ReadSeeker) (*offline.ArchiveMeta, error)) (*offline.ArchiveMeta, *io.SectionReader, error) {
 	plain, err := identity.Decrypt(f)
 	if err != nil {
 		return nil, nil, err
 	}
 	file := command.Interruptible(ctx, plain)
-	m, err := offline.ReadArchive(file, key)
+	m, err := verify(file)
 	if err != nil && isConsulFile(file) {
 		return nil, nil, &problem.Cause{What: f.Name() + " cannot be read", Why: "it is a Consul snapshot", Next: "Load it with `holdfast import`.", Err: err}
 	}
