@@ -4,10 +4,17 @@
 package main
 
 import (
+	"errors"
+	"fmt"
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"go/types"
 	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 )
@@ -44,4 +51,55 @@ func TestDirectivesNameEnabledLinters(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A lazy expression that is invalid would panic only at its first use, and the linter checks only calls of package regexp.
+func TestLazyExpressionsCompile(t *testing.T) {
+	checked := 0
+	walk(t, ".go", func(path, text string) {
+		if strings.HasSuffix(path, "_test.go") || !strings.Contains(text, "lazyregexp.New(") {
+			return
+		}
+		files := token.NewFileSet()
+		file, err := parser.ParseFile(files, path, text, parser.SkipObjectResolution)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for node := range ast.Preorder(file) {
+			call, ok := node.(*ast.CallExpr)
+			if !ok || types.ExprString(call.Fun) != "lazyregexp.New" {
+				continue
+			}
+			checked++
+			expr, err := constantText(file, call.Args[0])
+			if err == nil {
+				_, err = regexp.Compile(expr)
+			}
+			if err != nil {
+				t.Errorf("%s: %v", files.Position(call.Pos()), err)
+			}
+		}
+	})
+	if checked == 0 {
+		t.Error("no expression was found")
+	}
+}
+
+// constantText evaluates a concatenation of string literals, and of names that the same file declares as such.
+func constantText(file *ast.File, e ast.Expr) (string, error) {
+	switch e := e.(type) {
+	case *ast.BasicLit:
+		return strconv.Unquote(e.Value)
+	case *ast.BinaryExpr:
+		left, leftErr := constantText(file, e.X)
+		right, rightErr := constantText(file, e.Y)
+		return left + right, errors.Join(leftErr, rightErr)
+	case *ast.Ident:
+		for node := range ast.Preorder(file) {
+			if spec, ok := node.(*ast.ValueSpec); ok && len(spec.Values) == 1 && spec.Names[0].Name == e.Name {
+				return constantText(file, spec.Values[0])
+			}
+		}
+	}
+	return "", fmt.Errorf("%s is not a constant of this file", types.ExprString(e))
 }

@@ -36,7 +36,7 @@ func examples(text string) (lines []string) {
 func TestExamplesParse(t *testing.T) {
 	texts := map[string]string{}
 	for name, c := range commands() {
-		texts["holdfast "+name+" -help"] = c.Help
+		texts["holdfast "+name+" -help"] = c.HelpText()
 	}
 	err := filepath.WalkDir("../..", func(path string, e fs.DirEntry, err error) error {
 		if err != nil || e.IsDir() || filepath.Ext(path) != ".md" {
@@ -117,7 +117,7 @@ func runExamples(ts *testscript.TestScript, neg bool, args []string) {
 		"127.0.0.1:8500", ts.Getenv("HOLDFAST_HTTP_ADDR"), "/data/1", "data",
 		"holdfast start", "holdfast start --http-addr=127.0.0.1:"+ts.Getenv("HTTP_PORT")+" --https-addr=127.0.0.1:"+ts.Getenv("HTTPS_PORT"),
 	)
-	lines := examples(commands()[name].Help)
+	lines := examples(commands()[name].HelpText())
 	if len(lines) == 0 {
 		ts.Fatalf("the help of %s has no example", name)
 	}

@@ -26,6 +26,8 @@ type Command struct {
 	Usage string
 	// Help is the text below the usage line, including examples.
 	Help string
+	// BuildHelp takes the place of Help for a text that is not a constant, so that only a request for help computes it.
+	BuildHelp func() string
 	// Literal is the 1-based position of an argument that is a value and may look like an option, or 0 if the command
 	// has no such argument.
 	Literal int
@@ -47,7 +49,13 @@ type Set map[string]Command
 
 // NewSet merges groups of commands and adds the built-in ones.
 func NewSet(groups ...Set) Set {
-	all := Set{"completion": completionCommand(), "manual": manualCommand(), "version": versionCommand}
+	builtIn := Set{"completion": completionCommand(), "manual": manualCommand(), "version": versionCommand}
+	size := len(builtIn)
+	for _, group := range groups {
+		size += len(group)
+	}
+	all := make(Set, size)
+	maps.Copy(all, builtIn)
 	for _, group := range groups {
 		maps.Copy(all, group)
 	}

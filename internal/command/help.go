@@ -25,12 +25,20 @@ func helpOf(env *Env, name string, all Set) string {
 	return env.hintWithVariables(text)
 }
 
+// HelpText returns the text below the usage line.
+func (c Command) HelpText() string {
+	if c.BuildHelp != nil {
+		return strings.TrimSpace(c.BuildHelp())
+	}
+	return strings.TrimSpace(c.Help)
+}
+
 // describe returns the command's usage, help text and options, without its subcommands.
 func (c Command) describe(env *Env, name string) string {
 	if c.Define == nil {
-		return fmt.Sprintf("Usage: %s %s <subcommand> [options]\n\n%s", env.program(), name, strings.TrimSpace(c.Help))
+		return fmt.Sprintf("Usage: %s %s <subcommand> [options]\n\n%s", env.program(), name, c.HelpText())
 	}
-	text := fmt.Sprintf("%s\n\n%s\n", strings.TrimRight("Usage: "+env.program()+" "+name+" "+c.Usage, " "), strings.TrimSpace(c.Help))
+	text := fmt.Sprintf("%s\n\n%s\n", strings.TrimRight("Usage: "+env.program()+" "+name+" "+c.Usage, " "), c.HelpText())
 	var options strings.Builder
 	flags := c.flags(env, name)
 	flags.SetOutput(&options)

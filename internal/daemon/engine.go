@@ -33,9 +33,14 @@ import (
 )
 
 var engineCommand = command.Command{
-	Synopsis: "Run an engine from configuration files",
-	Usage:    "-config-file FILE | -config-dir DIR [options]",
-	Help: `Runs one engine in the foreground until SIGINT or SIGTERM. The configuration is HCL or JSON. Later
+	Synopsis:  "Run an engine from configuration files",
+	Usage:     "-config-file FILE | -config-dir DIR [options]",
+	BuildHelp: engineHelp,
+	Define:    defineEngine(engineconfig.HoldfastDefaults),
+}
+
+func engineHelp() string {
+	return `Runs one engine in the foreground until SIGINT or SIGTERM. The configuration is HCL or JSON. Later
 files override earlier ones, and the files of a directory are read in name order. A Consul server's
 configuration also works, and holdfast validate lists the keys that have no effect. A security
 key that cannot be enforced prevents startup, unless the engine listens on loopback only.
@@ -98,8 +103,7 @@ SIGINT and SIGTERM stop the engine. By default, a server remains a member and a 
 the cluster. leave_on_terminate changes that for SIGTERM, and skip_leave_on_interrupt for SIGINT. A
 server that leaves becomes a non-voter if three other voters remain, and votes again when it returns.
 
-` + logsHelp + "\n\n" + systemsHelp,
-	Define: defineEngine(engineconfig.HoldfastDefaults),
+` + logsHelp + "\n\n" + systemsHelp
 }
 
 // runEngine runs an engine with the configuration that load returns, and calls load again for every reload. owner

@@ -51,7 +51,7 @@ func TestHelpListsOptions(t *testing.T) {
 	check = func(block reflect.Type) {
 		for f := range block.Fields() {
 			key, read := f.Tag.Get("tfsdk"), f.Tag.Get("on") != "agent"
-			if listed := regexp.MustCompile(`\b` + key + `\b`).MatchString(engineCommand.Help); listed != read {
+			if listed := regexp.MustCompile(`\b` + key + `\b`).MatchString(engineHelp()); listed != read {
 				t.Errorf("%s: listed = %t, but read by the engine = %t", key, listed, read)
 			}
 			if read && f.Type.Kind() == reflect.Struct {
@@ -75,7 +75,7 @@ func TestHelpListsReloadableOptions(t *testing.T) {
 func TestHelpListsFileKeys(t *testing.T) {
 	for f := range reflect.TypeFor[engineconfig.File]().Fields() {
 		key, _, _ := strings.Cut(f.Tag.Get("json"), ",")
-		if key != "-" && !regexp.MustCompile(`\b`+key+`\b`).MatchString(engineCommand.Help) {
+		if key != "-" && !regexp.MustCompile(`\b`+key+`\b`).MatchString(engineHelp()) {
 			t.Errorf("the help of holdfast engine lacks the key %s", key)
 		}
 	}

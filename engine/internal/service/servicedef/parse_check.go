@@ -8,6 +8,7 @@ import (
 	"encoding/json"
 	"reflect"
 	"strings"
+	"sync"
 )
 
 // A checkRequest is a check as it is written. It may have the fields of several kinds.
@@ -24,7 +25,7 @@ type checkRequest struct {
 }
 
 // requestFields are the fields of a checkRequest, including those of its Check.
-var requestFields = reflect.VisibleFields(reflect.TypeFor[checkRequest]())
+var requestFields = sync.OnceValue(func() []reflect.StructField { return reflect.VisibleFields(reflect.TypeFor[checkRequest]()) })
 
 // A ParsedCheck is a check that is not part of the definition of a service.
 type ParsedCheck struct {
@@ -135,7 +136,7 @@ func (r checkRequest) check(from origin) (c Check, warnings Warnings, err error)
 
 // dropFieldsNotFor clears the fields of other kinds, and returns the names of those that had a value.
 func (r *checkRequest) dropFieldsNotFor(kind Kind) (names []string) {
-	for _, f := range requestFields {
+	for _, f := range requestFields() {
 		if only := Kind(f.Tag.Get("for")); only == "" || only == kind {
 			continue
 		}
@@ -150,7 +151,7 @@ func (r *checkRequest) dropFieldsNotFor(kind Kind) (names []string) {
 
 // isEmpty reports whether no field has a value.
 func (r *checkRequest) isEmpty() bool {
-	for _, f := range requestFields {
+	for _, f := range requestFields() {
 		inScope := f.Name == "Namespace" || f.Name == "Partition"
 		if !f.Anonymous && !inScope && hasValue(reflect.ValueOf(r).Elem().FieldByIndex(f.Index)) {
 			return false
