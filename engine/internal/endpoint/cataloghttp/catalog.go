@@ -6,17 +6,19 @@ package cataloghttp
 
 import (
 	"maps"
-	"net"
 	"net/http"
+	"net/netip"
 	"slices"
+	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/dnshost"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/views"
@@ -54,11 +56,18 @@ func New(node *request.Node, guard *authz.Guard, source Source, held Views, othe
 
 func (e *Endpoints) Nodes(w http.ResponseWriter, r *http.Request, p *request.Params) error {
 	q := kv.Query{Kind: kv.QueryNodes}
+	address, domain, forDNS := dnsLookup(r)
+	if address.IsValid() {
+		q = q.And(kv.QueryServices)
+	}
 	c, err := e.source.Catalog(w, r, p, q)
 	if err != nil {
 		return err
 	}
-	if address, domain, ok := dnsLookup(r); ok {
+	if forDNS {
+		if address.IsValid() && len(c.ServicesAt(address)) == 0 {
+			w.Header().Set(dnshost.NoServicesHeader, "true")
+		}
 		return request.WriteJSON(w, lookUpNodes(c, address, domain), p.Pretty)
 	}
 	l := listing[api.Node]{
@@ -198,20 +207,18 @@ func (e *Endpoints) Datacenters(w http.ResponseWriter, _ *http.Request, p *reque
 	return request.WriteJSON(w, append([]string{e.node.Datacenter}, slices.Sorted(maps.Keys(e.node.Datacenters()))...), p.Pretty)
 }
 
-// clientAddress returns the catalog address of the machine that sent a request. A client on this node's machine
-// connects over loopback, so it gets the node's own address.
-func (e *Endpoints) clientAddress(r *http.Request) string {
-	host, _, _ := net.SplitHostPort(r.RemoteAddr) // on error, host is empty and matches no node
-	if ip := net.ParseIP(host); request.OriginOf(r.Context()) == nil && ip != nil && !ip.IsLoopback() {
-		return host
+// clientAddress returns the address of the machine on whose behalf a request was sent, for near=_ip. It only affects an order, so
+// any client may state it. The zero Addr stands for the node that received the request.
+func clientAddress(r *http.Request) netip.Addr {
+	first, _, _ := strings.Cut(r.Header.Get("X-Forwarded-For"), ",")
+	if ip, err := netip.ParseAddr(strings.TrimSpace(first)); err == nil {
+		return ip.Unmap().WithZone("")
 	}
-	if pool := e.node.Pool(); pool != nil {
-		for _, m := range pool.Members() {
-			if m.Name == e.node.OriginNode(r) {
-				host, _ := contract.SplitAddress(m.Address)
-				return host
-			}
-		}
+	sender := r.RemoteAddr
+	if request.OriginOf(r.Context()) != nil {
+		caller, _ := relay.CallerOf(r.Context()) // empty for a client node's own request
+		sender = caller.Address
 	}
-	return host
+	at, _ := netip.ParseAddrPort(sender) // the zero value for a Unix socket
+	return at.Addr().Unmap().WithZone("")
 }

@@ -67,7 +67,7 @@ func (l *listing[T]) serve(e *Endpoints, w http.ResponseWriter, r *http.Request,
 	if p.Near == "" {
 		return request.WriteShared(w, r, p, e.cache, key, l.version, shared.body)
 	}
-	near := prepared.From(c, p.Near, e.node.OriginNode(r), e.clientAddress(r))
+	near := prepared.From(c, p.Near, e.node.OriginNode(r), clientAddress(r))
 	return request.WriteComputed(w, r, p, func(work *cpugate.Work) (*memo.Body, error) {
 		return shared.byDistance(work, near, e.node.Coordinates)
 	})

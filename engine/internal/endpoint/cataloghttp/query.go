@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/dnshost"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/prepared"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
@@ -118,7 +119,7 @@ func (e *Endpoints) explainQuery(w http.ResponseWriter, r *http.Request, p *requ
 }
 
 func (e *Endpoints) executeQuery(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	a := prepared.Request{Name: p.Rest, Near: p.Near, Agent: e.node.OriginNode(r), Address: e.clientAddress(r), Header: http.Header{}}
+	a := prepared.Request{Name: p.Rest, Near: p.Near, Agent: e.node.OriginNode(r), Address: clientAddress(r), Need: dnshost.NeedOf(r.URL.Query()), Header: http.Header{}}
 	var err error
 	if p.Limit != "" {
 		if a.Limit, err = strconv.Atoi(p.Limit); err != nil {

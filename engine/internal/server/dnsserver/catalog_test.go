@@ -71,8 +71,8 @@ func (c catalog) ServicesAt(_ context.Context, address netip.Addr) (all []string
 }
 
 // Query knows one prepared query, near.est, which returns the instances of the service "many" in order.
-func (c catalog) Query(_ context.Context, name string) (api.QueryResult, bool, error) {
-	return api.QueryResult{Nodes: c.entries("many"), DNS: api.QueryDNS{TTL: "1m30s"}}, name == "near.est", nil
+func (c catalog) Query(_ context.Context, e Execution) (api.QueryResult, bool, error) {
+	return api.QueryResult{Nodes: c.entries("many"), DNS: api.QueryDNS{TTL: "1m30s"}}, e.Name == "near.est", nil
 }
 
 func entry(node, address string, service api.NodeService, statuses ...string) api.ServiceEntry {

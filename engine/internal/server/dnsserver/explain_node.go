@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/dnshost"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
@@ -20,7 +21,7 @@ func (e *explanation) explainAddress(ctx context.Context) {
 	r, _ := e.lookup(dns.MaxMsgSize, false).resolve(ctx, e.question, e.subject) // it cannot fail
 	out := api.ExplainedInstance{Address: e.subject.address.String(), Included: len(r.answer) > 0}
 	if !out.Included {
-		out.Reasons = []api.Reason{typeReason(addressHost(e.subject.address), e.question.Qtype)}
+		out.Reasons = []api.Reason{typeReason(dnshost.OfAddress(e.subject.address), e.question.Qtype)}
 	}
 	e.out.Instances = append(e.out.Instances, out)
 }
@@ -50,7 +51,7 @@ func (e *explanation) explainNode(ctx context.Context, c Catalog) error {
 	}
 	out := api.ExplainedInstance{Datacenter: s.datacenter, Node: n.Node, Address: n.Address}
 	out.Included = served != nil && len(e.lookup(dns.MaxMsgSize, false).nodeRecords(ctx, e.question, served).answer) > 0
-	switch h, valid := nodeHost(n); {
+	switch h, valid := dnshost.OfNode(n); {
 	case served == nil:
 		out.Reasons = e.absenceReasons(n.Node, "")
 	case out.Included:
@@ -145,7 +146,7 @@ func (e *explanation) reverseReasons(of *api.ExplainedInstance, name string, kno
 		return e.absenceReasons(of.Node, of.Service)
 	case e.question.Qtype != dns.TypePTR:
 		return []api.Reason{reason(api.ReasonRecordType, "an address has only PTR records")}
-	case !isHostName(name):
+	case !dnshost.IsName(name):
 		return []api.Reason{reason(api.ReasonName, "%s is not a host name", quote(name))}
 	}
 	return []api.Reason{reason(api.ReasonSuperseded, "a node has the address too, or a service whose name sorts first")}

@@ -57,17 +57,13 @@ func querySelection(q *api.ServiceQuery) selection {
 		group: func(served []candidate) group {
 			g := group{ordered: true}
 			for _, c := range served {
-				if chooses(q, c.entry) {
+				if prepared.Matches(q, c.entry) {
 					g = g.with(c.served)
 				}
 			}
 			return g
 		},
 	}
-}
-
-func chooses(q *api.ServiceQuery, e *api.ServiceEntry) bool {
-	return len(prepared.Choose(q, []api.ServiceEntry{*e})) > 0
 }
 
 func mismatchReasons(m prepared.Mismatch) (all []api.Reason) {
@@ -96,7 +92,7 @@ func mismatchReasons(m prepared.Mismatch) (all []api.Reason) {
 // the same instances as DNS. Results from another datacenter are ignored here, because explainFailover reports them.
 func (e *explanation) candidatesWithQueryToken(ctx context.Context, q *api.PreparedQuery, all []candidate) ([]candidate, error) {
 	result, err := readAsCaller(ctx, e, e.subject.datacenter, func(ctx context.Context, c remoteCatalog) (api.QueryResult, error) {
-		result, _, err := c.Query(ctx, e.subject.name)
+		result, _, err := c.Query(ctx, Execution{Name: e.subject.name})
 		return result, err
 	})
 	switch {
@@ -127,7 +123,7 @@ func candidatesOfExecution(q *api.PreparedQuery, entries, results []api.ServiceE
 	for n := range entries {
 		entry := &entries[n]
 		one := candidate{entry: entry, current: entry}
-		if returned[keyOf(entry)] || !chooses(&q.Service, entry) {
+		if returned[keyOf(entry)] || !prepared.Matches(&q.Service, entry) {
 			one.served = NewInstance((*decoded)(entry))
 		} else {
 			one.absence = []api.Reason{reason(api.ReasonPermission, "the token with which the query runs may not read it")}
@@ -140,9 +136,8 @@ func candidatesOfExecution(q *api.PreparedQuery, entries, results []api.ServiceE
 // explainFailover adds the instances of the datacenter that a query fails over to. That depends on all local instances and
 // queries, so only a caller that may read them learns the result.
 func (e *explanation) explainFailover(ctx context.Context, c Catalog, q *api.PreparedQuery) error {
-	f := &q.Service.Failover
 	included := slices.ContainsFunc(e.out.Instances, func(i api.ExplainedInstance) bool { return i.Included })
-	if included || e.failure != nil || f.NearestN+len(f.Datacenters)+len(f.Targets) == 0 {
+	if included || e.failure != nil || !prepared.MayFailOver(&q.Service.Failover) {
 		return nil
 	}
 	if !e.caller.MayAll(aclrules.Node, "", aclrules.Read) || !e.caller.MayAll(aclrules.Query, "", aclrules.Read) || !e.caller.May(aclrules.Service, q.Service.Service, aclrules.Read) {
@@ -150,7 +145,7 @@ func (e *explanation) explainFailover(ctx context.Context, c Catalog, q *api.Pre
 		return nil
 	}
 	result := readAsDNS(ctx, e, func(ctx context.Context) (api.QueryResult, error) {
-		result, _, err := c.Query(ctx, e.subject.name)
+		result, _, err := c.Query(ctx, Execution{Name: e.subject.name})
 		return result, err
 	})
 	datacenter := strings.ToLower(result.Datacenter)

@@ -188,6 +188,6 @@ func (u unavailable) HasNodeBelow(context.Context, string) (bool, error)       {
 func (u unavailable) Service(context.Context, string) (*Service, error)        { return nil, u.err }
 func (u unavailable) ServicesAt(context.Context, netip.Addr) ([]string, error) { return nil, u.err }
 
-func (u unavailable) Query(context.Context, string) (api.QueryResult, bool, error) {
+func (u unavailable) Query(context.Context, Execution) (api.QueryResult, bool, error) {
 	return api.QueryResult{}, false, u.err
 }

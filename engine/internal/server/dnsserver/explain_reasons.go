@@ -12,6 +12,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/dnshost"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/localstate"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
@@ -55,11 +56,11 @@ func addressReason(address string) api.Reason {
 }
 
 // typeReason describes a usable host that has no record of the query's type.
-func typeReason(h host, qtype uint16) api.Reason {
+func typeReason(h dnshost.Host, qtype uint16) api.Reason {
 	switch {
 	case qtype != dns.TypeA && qtype != dns.TypeAAAA && qtype != dns.TypeANY:
 		return reason(api.ReasonRecordType, "it has no %s record", dns.TypeToString[qtype])
-	case h.name != "":
+	case h.Name != "":
 		return reason(api.ReasonRecordType, "its address is a host name while other instances have IP addresses, so only SRV queries return it")
 	case qtype == dns.TypeA:
 		return reason(api.ReasonRecordType, "it has no IPv4 address, so only AAAA and SRV queries return it")

@@ -168,7 +168,7 @@ func (e *explanation) judge(ctx context.Context, datacenter string, all []candid
 		case !c.served.valid:
 			out.Reasons = append(out.Reasons, addressReason(out.Address))
 		case selected[c.served]:
-			out.Reasons = append(out.Reasons, typeReason(c.served.host, e.question.Qtype))
+			out.Reasons = append(out.Reasons, typeReason(c.served.Host, e.question.Qtype))
 		}
 		e.out.Instances = append(e.out.Instances, out)
 	}

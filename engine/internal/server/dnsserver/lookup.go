@@ -7,6 +7,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"net"
 	"net/netip"
 	"strings"
 	"time"
@@ -14,6 +15,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/dnshost"
 )
 
 const (
@@ -47,6 +49,12 @@ type lookup struct {
 	size    int // of the largest response that the client accepts
 	udp     bool
 	aliases int
+
+	// sender and subnet, which may be nil, identify the client.
+	sender net.Addr
+	subnet *dns.EDNS0_SUBNET
+	// personal is set if another client might get another response.
+	personal bool
 }
 
 // enough returns the number of answers beyond which more would not change the response. It is one more than the
@@ -56,6 +64,15 @@ func (l *lookup) enough(size int) int {
 		return min(l.cfg.UDPAnswerLimit, l.size/size) + 1
 	}
 	return min(max(l.size, dns.MinMsgSize)/size+1, maxAnswers)
+}
+
+// need returns what the response can hold of the instances of a service.
+func (l *lookup) need(qtype uint16) dnshost.Need {
+	need := dnshost.Need{Type: dnshost.RecordType(dns.TypeToString[qtype]), Records: l.enough(minLocationSize)}
+	if qtype != dns.TypeSRV {
+		need.Records = min(cmp.Or(l.cfg.ARecordLimit, maxAnswers), l.enough(minAddressSize))
+	}
+	return need
 }
 
 // resolve returns the records of a name in one of the served domains.
@@ -68,7 +85,7 @@ func (l *lookup) resolve(ctx context.Context, q dns.Question, s subject) (result
 	}
 	switch {
 	case s.kind == kindAddress:
-		return result{exists: true, answer: addressRecords(q.Name, addressHost(s.address), q.Qtype, l.cfg.NodeTTL)}, nil
+		return result{exists: true, answer: addressRecords(q.Name, dnshost.OfAddress(s.address), q.Qtype, l.cfg.NodeTTL)}, nil
 	case s.kind == kindBranch && s.datacenter == "":
 		return result{exists: true}, nil
 	}
@@ -108,15 +125,15 @@ func (l *lookup) node(ctx context.Context, c Catalog, q dns.Question, s subject)
 
 func (l *lookup) nodeRecords(ctx context.Context, q dns.Question, n *api.Node) result {
 	r := result{exists: true}
-	h, valid := nodeHost(n)
+	h, valid := dnshost.OfNode(n)
 	switch {
 	case !valid:
-	case h.name != "" && q.Qtype != dns.TypeTXT:
-		r.answer = l.alias(ctx, q, h.name, l.cfg.NodeTTL)
+	case h.Name != "" && q.Qtype != dns.TypeTXT:
+		r.answer = l.alias(ctx, q, h.Name, l.cfg.NodeTTL)
 	default:
 		r.answer = addressRecords(q.Name, h, q.Qtype, l.cfg.NodeTTL)
 	}
-	if meta := metaRecords(q.Name, n.Meta, l.cfg.NodeTTL); q.Qtype == dns.TypeTXT || q.Qtype == dns.TypeANY && h.name == "" {
+	if meta := metaRecords(q.Name, n.Meta, l.cfg.NodeTTL); q.Qtype == dns.TypeTXT || q.Qtype == dns.TypeANY && h.Name == "" {
 		r.answer = append(r.answer, meta...)
 	} else if !l.cfg.OmitNodeMeta {
 		r.notes = map[string][]dns.RR{q.Name: meta}
@@ -142,7 +159,12 @@ func (l *lookup) service(ctx context.Context, c Catalog, q dns.Question, s subje
 
 // query keeps the order of the results, which may have the nearest instance first.
 func (l *lookup) query(ctx context.Context, c Catalog, q dns.Question, s subject) (result, error) {
-	found, ok, err := c.Query(ctx, s.name)
+	l.personal = true
+	execution := Execution{Name: s.name, Client: clientAddress(l.subnet, l.sender), Need: l.need(q.Qtype)}
+	if s.datacenter != "" && execution.Client.IsLoopback() { // it would stand for a machine of that datacenter
+		execution.Client = netip.Addr{}
+	}
+	found, ok, err := c.Query(ctx, execution)
 	if err != nil || !ok {
 		return result{exists: underscored(s.name) && !strings.Contains(s.name, ".")}, err
 	}
@@ -167,13 +189,13 @@ func (l *lookup) instances(ctx context.Context, q dns.Question, zone string, g g
 	// A name with a CNAME record has no others (RFC 1034, section 3.6.2), so addresses take precedence over host names.
 	if !g.v4 && !g.v6 {
 		for first := range g.sample() {
-			return result{exists: true, answer: l.alias(ctx, q, first.name, ttl)}
+			return result{exists: true, answer: l.alias(ctx, q, first.Name, ttl)}
 		}
 	}
 	if q.Qtype != dns.TypeANY && (q.Qtype != dns.TypeA || !g.v4) && (q.Qtype != dns.TypeAAAA || !g.v6) {
 		return r
 	}
-	limit := min(cmp.Or(l.cfg.ARecordLimit, maxAnswers), l.enough(minAddressSize))
+	limit := l.need(q.Qtype).Records
 	seen := map[netip.Addr]bool{}
 	unseen := func(ip netip.Addr) netip.Addr {
 		if ip = ip.WithZone(""); seen[ip] {
@@ -186,7 +208,7 @@ func (l *lookup) instances(ctx context.Context, q dns.Question, zone string, g g
 		if len(r.answer) >= limit || !l.mayGrow(&r) {
 			break
 		}
-		r.answer = append(r.answer, addressRecords(q.Name, host{v4: unseen(i.v4), v6: unseen(i.v6)}, q.Qtype, ttl)...)
+		r.answer = append(r.answer, addressRecords(q.Name, dnshost.Host{V4: unseen(i.V4), V6: unseen(i.V6)}, q.Qtype, ttl)...)
 	}
 	return r
 }
@@ -204,12 +226,12 @@ func (l *lookup) mayGrow(r *result) bool {
 func (l *lookup) locations(ctx context.Context, q dns.Question, zone string, g group, ttl time.Duration) result {
 	r := result{exists: len(g.instances) > 0, interchangeable: true, additional: map[string][]dns.RR{}, notes: map[string][]dns.RR{}}
 	seen := map[dns.SRV]bool{}
-	limit, size := l.enough(minLocationSize), 0
+	limit, size := l.need(q.Qtype).Records, 0
 	for i := range g.sample() {
 		if len(r.answer) >= limit || size > max(l.size, dns.MinMsgSize) || !l.mayGrow(&r) {
 			break
 		}
-		target, h := i.target(zone)
+		target, h := i.Target(zone)
 		endpoint := dns.SRV{Target: target, Port: i.port}
 		if seen[endpoint] {
 			continue
@@ -217,14 +239,14 @@ func (l *lookup) locations(ctx context.Context, q dns.Question, zone string, g g
 		seen[endpoint] = true
 		size += minLocationSize + len(target) // a target is never compressed (RFC 2782)
 		r.answer = append(r.answer, &dns.SRV{Hdr: header(q.Name, dns.TypeSRV, ttl), Priority: 1, Weight: i.weight, Port: i.port, Target: target})
-		if node := i.node + ".node." + zone; !l.cfg.OmitNodeMeta && len(i.meta) > 0 && isHostName(node) {
+		if node := i.Node + ".node." + zone; !l.cfg.OmitNodeMeta && len(i.meta) > 0 && dnshost.IsName(node) {
 			r.notes[target] = append(r.notes[target], metaRecords(node, i.meta, ttl)...)
 		}
 		if _, done := r.additional[target]; done {
 			continue
 		}
 		r.additional[target] = addressRecords(target, h, dns.TypeANY, ttl)
-		if h.name != "" {
+		if h.Name != "" {
 			r.additional[target] = l.follow(ctx, target, dns.TypeA)
 		}
 	}
@@ -279,5 +301,14 @@ type Catalog interface {
 	// ServicesAt returns the names of the services that have an instance with this address of its own.
 	ServicesAt(ctx context.Context, address netip.Addr) ([]string, error)
 	// Query executes a prepared query for this node; ok is false if none matches the name.
-	Query(ctx context.Context, name string) (result api.QueryResult, ok bool, err error)
+	Query(ctx context.Context, e Execution) (result api.QueryResult, ok bool, err error)
+}
+
+// An Execution is a request for the results of a prepared query.
+type Execution struct {
+	Name string
+	// Client is the address for Near = "_ip". The zero Addr stands for this node.
+	Client netip.Addr
+	// Need lets the result omit the instances that do not change the response.
+	Need dnshost.Need
 }

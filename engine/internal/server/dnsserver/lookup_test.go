@@ -12,10 +12,16 @@ import (
 	"github.com/miekg/dns"
 )
 
+// sender is the address 192.0.2.7 on the network "udp" or "tcp".
+type sender string
+
+func (s sender) Network() string { return string(s) }
+func (sender) String() string    { return "192.0.2.7:5353" }
+
 // ask returns the response to a query as a client decodes it.
 func ask(t testing.TB, s *Server, query *dns.Msg, network string) *dns.Msg {
 	t.Helper()
-	wire, err := s.respond(t.Context(), query, network).Pack()
+	wire, err := s.respond(t.Context(), query, sender(network)).Pack()
 	if err != nil {
 		t.Fatalf("%v: %v", query.Question, err)
 	}

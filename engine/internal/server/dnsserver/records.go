@@ -4,7 +4,6 @@
 package dnsserver
 
 import (
-	"encoding/hex"
 	"maps"
 	"net/netip"
 	"slices"
@@ -12,6 +11,8 @@ import (
 	"time"
 
 	"github.com/miekg/dns"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/dnshost"
 )
 
 func header(name string, rrtype uint16, ttl time.Duration) dns.RR_Header {
@@ -19,40 +20,14 @@ func header(name string, rrtype uint16, ttl time.Duration) dns.RR_Header {
 }
 
 // addressRecords returns the A and AAAA records of a host that match qtype.
-func addressRecords(name string, h host, qtype uint16, ttl time.Duration) (all []dns.RR) {
-	if h.v4.IsValid() && (qtype == dns.TypeA || qtype == dns.TypeANY) {
-		all = append(all, &dns.A{Hdr: header(name, dns.TypeA, ttl), A: h.v4.AsSlice()})
+func addressRecords(name string, h dnshost.Host, qtype uint16, ttl time.Duration) (all []dns.RR) {
+	if h.V4.IsValid() && (qtype == dns.TypeA || qtype == dns.TypeANY) {
+		all = append(all, &dns.A{Hdr: header(name, dns.TypeA, ttl), A: h.V4.AsSlice()})
 	}
-	if h.v6.IsValid() && (qtype == dns.TypeAAAA || qtype == dns.TypeANY) {
-		all = append(all, &dns.AAAA{Hdr: header(name, dns.TypeAAAA, ttl), AAAA: h.v6.AsSlice()})
+	if h.V6.IsValid() && (qtype == dns.TypeAAAA || qtype == dns.TypeANY) {
+		all = append(all, &dns.AAAA{Hdr: header(name, dns.TypeAAAA, ttl), AAAA: h.V6.AsSlice()})
 	}
 	return all
-}
-
-func addressHost(ip netip.Addr) host {
-	if ip.Is4() {
-		return host{v4: ip}
-	}
-	return host{v6: ip}
-}
-
-// target returns the name by which SRV and NS records refer to an instance, and the host that the name resolves to.
-// zone is the datacenter and the domain.
-func (i *Instance) target(zone string) (string, host) {
-	node := i.node + ".node." + zone
-	ip := i.own
-	switch {
-	case i.name != "":
-		return i.name, i.host
-	case ip.IsValid():
-	case isHostName(node):
-		return node, i.host
-	case i.v4.IsValid():
-		ip = i.v4
-	default:
-		ip = i.v6
-	}
-	return hex.EncodeToString(ip.AsSlice()) + ".addr." + zone, addressHost(ip)
 }
 
 // metaRecords returns a node's metadata as TXT records: key=value as in RFC 1464, or only the value if the key starts
@@ -88,11 +63,33 @@ func characterStrings(text string) (all []string) {
 }
 
 // A recordSet appends records to a list, each only once.
-type recordSet map[string]bool
+type recordSet map[recordKey]bool
+
+// A recordKey identifies a record. Most are addresses, and formatting them would cost more than the rest of a response.
+type recordKey struct {
+	name, text string
+	ip         netip.Addr
+	ttl        uint32
+}
+
+func keyOfRecord(rr dns.RR) recordKey {
+	var address []byte
+	switch rr := rr.(type) {
+	case *dns.A:
+		address = rr.A.To4()
+	case *dns.AAAA:
+		address = rr.AAAA
+	}
+	ip, ok := netip.AddrFromSlice(address)
+	if !ok {
+		return recordKey{text: rr.String()}
+	}
+	return recordKey{name: rr.Header().Name, ip: ip, ttl: rr.Header().Ttl}
+}
 
 func (s recordSet) add(to []dns.RR, more ...dns.RR) []dns.RR {
 	for _, rr := range more {
-		if key := rr.String(); !s[key] {
+		if key := keyOfRecord(rr); !s[key] {
 			s[key], to = true, append(to, rr)
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/dnshost"
 )
 
 // maxResponse bounds the JSON that is read for one query.
@@ -35,7 +36,7 @@ type Remote struct {
 
 // Catalog implements Source.
 func (r Remote) Catalog(ctx context.Context, datacenter string, f Freshness) (Catalog, error) {
-	c := remoteCatalog{Remote: r, freshness: f}
+	c := remoteCatalog{Remote: r, freshness: f, serviceless: new(netip.Addr)}
 	if datacenter == "" {
 		return c, nil
 	}
@@ -57,6 +58,10 @@ type remoteCatalog struct {
 	freshness  Freshness
 	// takesTurns makes a large response wait at the gate before it is decoded.
 	takesTurns bool
+	// client, if it is valid, is the address on whose behalf a request is sent.
+	client netip.Addr
+	// serviceless, unless it is nil, records the address at which NodesAt has learned that no service is.
+	serviceless *netip.Addr
 }
 
 // Node implements Catalog.
@@ -70,7 +75,10 @@ func (c remoteCatalog) Node(ctx context.Context, name string) (api.Node, bool, e
 
 // NodesAt implements Catalog.
 func (c remoteCatalog) NodesAt(ctx context.Context, address netip.Addr) (all []api.Node, err error) {
-	err = c.get(ctx, "/v1/catalog/nodes", url.Values{"dns-address": {address.String()}}, &all)
+	header, err := c.read(ctx, "/v1/catalog/nodes", url.Values{"dns-address": {address.String()}}, &all)
+	if c.serviceless != nil && header.Get(dnshost.NoServicesHeader) != "" {
+		*c.serviceless = address
+	}
 	return all, err
 }
 
@@ -92,14 +100,18 @@ func (c remoteCatalog) Service(ctx context.Context, name string) (*Service, erro
 
 // ServicesAt implements Catalog.
 func (c remoteCatalog) ServicesAt(ctx context.Context, address netip.Addr) ([]string, error) {
+	if c.serviceless != nil && *c.serviceless == address {
+		return nil, nil
+	}
 	var tags map[string][]string
 	err := c.get(ctx, "/v1/catalog/services", url.Values{"dns-address": {address.String()}}, &tags)
 	return slices.Collect(maps.Keys(tags)), err
 }
 
 // Query implements Catalog.
-func (c remoteCatalog) Query(ctx context.Context, name string) (result api.QueryResult, ok bool, err error) {
-	if err = c.get(ctx, "/v1/query/"+name+"/execute", url.Values{}, &result); errors.Is(err, errNotFound) {
+func (c remoteCatalog) Query(ctx context.Context, e Execution) (result api.QueryResult, ok bool, err error) {
+	c.client = e.Client
+	if err = c.get(ctx, "/v1/query/"+e.Name+"/execute", e.Need.Query(), &result); errors.Is(err, errNotFound) {
 		return result, false, nil
 	}
 	return result, err == nil, err
@@ -107,6 +119,12 @@ func (c remoteCatalog) Query(ctx context.Context, name string) (result api.Query
 
 // get decodes the response to a read. It repeats a read that was too stale at the leader.
 func (c remoteCatalog) get(ctx context.Context, path string, query url.Values, into any) error {
+	_, err := c.read(ctx, path, query, into)
+	return err
+}
+
+// read is get, and also returns the headers of the response.
+func (c remoteCatalog) read(ctx context.Context, path string, query url.Values, into any) (http.Header, error) {
 	query.Del("stale")
 	if !c.freshness.Leader {
 		query.Set("stale", "")
@@ -115,26 +133,29 @@ func (c remoteCatalog) get(ctx context.Context, path string, query url.Values, i
 		query.Set("dc", c.datacenter)
 	}
 	u := url.URL{Scheme: "http", Host: "cluster:8500", Path: path, RawQuery: query.Encode()}
-	client := jsonclient.Client{Transport: c.Transport, MaxBytes: maxResponse}
+	client := jsonclient.Client{Transport: c.Transport, Header: http.Header{}, MaxBytes: maxResponse}
 	if c.Token != "" {
-		client.Header = http.Header{"X-Consul-Token": {c.Token}}
+		client.Header.Set("X-Consul-Token", c.Token)
+	}
+	if c.client.IsValid() {
+		client.Header.Set("X-Forwarded-For", c.client.String())
 	}
 	resp, err := client.Get(ctx, u.String())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	lastContact, _ := time.ParseDuration(resp.Header.Get("X-Consul-LastContact") + "ms") // 0 without the header
 	switch {
 	case !c.freshness.Leader && c.freshness.Exceeded(lastContact):
 		c.freshness.Leader = true
-		return c.get(ctx, path, query, into)
+		return c.read(ctx, path, query, into)
 	case resp.Status == http.StatusNotFound:
-		return errNotFound
+		return nil, errNotFound
 	}
 	if err := c.decode(ctx, resp, into); err != nil {
-		return fmt.Errorf("%s: %w", path, err)
+		return nil, fmt.Errorf("%s: %w", path, err)
 	}
-	return nil
+	return resp.Header, nil
 }
 
 func (c remoteCatalog) decode(ctx context.Context, resp *jsonclient.Response, into any) error {

@@ -8,7 +8,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"math/rand/v2"
 	"net"
 	"slices"
 	"strings"
@@ -19,6 +18,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
@@ -156,13 +156,24 @@ func (s *Server) ServeDNS(w dns.ResponseWriter, query *dns.Msg) {
 // respondTo is respond behind the Front.
 func (s *Server) respondTo(ctx context.Context, query *dns.Msg, from net.Addr) *dns.Msg {
 	if s.cfg.Front == nil {
-		return s.respond(ctx, query, from.Network())
+		return s.respond(ctx, query, from)
 	}
-	return s.cfg.Front(ctx, query, from, func() *dns.Msg { return s.respond(ctx, query, from.Network()) })
+	own := func() *dns.Msg { return s.respond(ctx, query, from) }
+	if subnetOf(query) != nil || refusal(query) != dns.RcodeSuccess || parse(query.Question[0].Name, s.domains).kind != kindQuery {
+		return s.cfg.Front(ctx, query, from, own)
+	}
+	client := clientAddress(nil, from)
+	if !client.IsValid() {
+		return s.cfg.Front(ctx, query, from, own)
+	}
+	m := s.cfg.Front(ctx, withSubnet(query, client), from, own) // a server behind the Front would take this node for the client
+	dropSubnet(m, query)
+	return m
 }
 
-// respond returns the response to a query that arrived over "udp" or "tcp".
-func (s *Server) respond(ctx context.Context, query *dns.Msg, network string) *dns.Msg {
+// respond returns the response to a query from an address, whose network is "udp" or "tcp".
+func (s *Server) respond(ctx context.Context, query *dns.Msg, from net.Addr) *dns.Msg {
+	network := from.Network()
 	m := new(dns.Msg).SetReply(query)
 	m.Compress, m.RecursionAvailable = !s.cfg.DisableCompression, len(s.cfg.Recursors) > 0
 	if query.IsEdns0() != nil {
@@ -171,6 +182,7 @@ func (s *Server) respond(ctx context.Context, query *dns.Msg, network string) *d
 	if m.Rcode = refusal(query); m.Rcode != dns.RcodeSuccess {
 		return m
 	}
+	subnet := echoSubnet(subnetOf(query), m)
 	q := query.Question[0]
 	subject := parse(q.Name, s.domains)
 	if subject.kind == kindForeign {
@@ -189,7 +201,8 @@ func (s *Server) respond(ctx context.Context, query *dns.Msg, network string) *d
 	}
 	udp := network == "udp"
 	size := capacity(query, udp)
-	r, err := (&lookup{Server: s, turn: turnOf(ctx), size: size, udp: udp}).resolve(bounded, q, subject)
+	l := &lookup{Server: s, turn: turnOf(ctx), size: size, udp: udp, sender: from, subnet: subnet}
+	r, err := l.resolve(bounded, q, subject)
 	switch {
 	case subject.kind == kindReverse && !r.exists && (err == nil || m.RecursionAvailable): // most addresses are not the catalog's
 		return s.forward(ctx, query, m, network)
@@ -199,6 +212,8 @@ func (s *Server) respond(ctx context.Context, query *dns.Msg, network string) *d
 		return m
 	case !r.exists:
 		m.Rcode = dns.RcodeNameError
+	case l.personal && subnet != nil:
+		subnet.SourceScope = subnet.SourceNetmask
 	}
 	if len(r.answer) == 0 {
 		r.authority = []dns.RR{s.soa(subject.domain)}
@@ -263,19 +278,19 @@ func (s *Server) recurse(ctx context.Context, query *dns.Msg, network string) (*
 		return nil, err
 	}
 	defer slot.Release()
-	recursors := slices.Clone(s.cfg.Recursors)
+	recursors := slices.Values(s.cfg.Recursors)
 	if s.cfg.RandomRecursors {
-		rand.Shuffle(len(recursors), func(i, j int) { recursors[i], recursors[j] = recursors[j], recursors[i] })
+		recursors = proximity.Shuffled(s.cfg.Recursors)
 	}
-	forwarded := query.Copy()
+	forwarded := *query
 	forwarded.Id = dns.Id() // the client's may be predictable
 	client := dns.Client{Net: network, Timeout: s.cfg.RecursorTimeout}
 	var last error
-	for _, address := range recursors {
+	for address := range recursors {
 		if _, _, err := net.SplitHostPort(address); err != nil {
 			address = net.JoinHostPort(strings.Trim(address, "[]"), "53")
 		}
-		m, err := exchange(ctx, &client, forwarded, address)
+		m, err := exchange(ctx, &client, &forwarded, address)
 		switch {
 		case err != nil:
 			last = fmt.Errorf("recursor %s: %w", address, err)

@@ -5,12 +5,12 @@ package dnsserver
 
 import (
 	"iter"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
 )
 
 // A Service holds the instances of one version of a service, from which queries take random samples. It is immutable
@@ -88,7 +88,7 @@ type group struct {
 func (g group) with(i *Instance) group {
 	g.exists = true
 	if i.valid {
-		g.instances, g.v4, g.v6 = append(g.instances, i), g.v4 || i.v4.IsValid(), g.v6 || i.v6.IsValid()
+		g.instances, g.v4, g.v6 = append(g.instances, i), g.v4 || i.V4.IsValid(), g.v6 || i.V6.IsValid()
 	}
 	return g
 }
@@ -108,20 +108,5 @@ func (g group) sample() iter.Seq[*Instance] {
 	if g.ordered {
 		return slices.Values(g.instances)
 	}
-	return func(yield func(*Instance) bool) {
-		moved := map[int]*Instance{} // a Fisher-Yates shuffle that records its swaps instead of making them
-		at := func(n int) *Instance {
-			if i, ok := moved[n]; ok {
-				return i
-			}
-			return g.instances[n]
-		}
-		for left := len(g.instances); left > 0; left-- {
-			n := rand.IntN(left)
-			if !yield(at(n)) {
-				return
-			}
-			moved[n] = at(left - 1)
-		}
-	}
+	return proximity.Shuffled(g.instances)
 }

@@ -7,7 +7,6 @@ import (
 	"context"
 	"fmt"
 	"slices"
-	"strings"
 	"testing"
 
 	"github.com/hashicorp/go-hclog"
@@ -42,7 +41,7 @@ func TestResponseDoesNotCostTheService(t *testing.T) {
 	small, large := serverOfMany(100), serverOfMany(2000)
 	for name, query := range sampledQueries() {
 		allocations := func(s *Server) float64 {
-			return testing.AllocsPerRun(5, func() { s.respond(t.Context(), query, "udp") })
+			return testing.AllocsPerRun(5, func() { s.respond(t.Context(), query, sender("udp")) })
 		}
 		if few, many := allocations(small), allocations(large); many > 1.5*few {
 			t.Errorf("%s: %v allocations with 100 instances, and %v with 2,000", name, few, many)
@@ -67,18 +66,6 @@ func TestSampleIsUniform(t *testing.T) {
 	}
 }
 
-func TestIsHostName(t *testing.T) {
-	label := strings.Repeat("a", 63) + "."
-	for name, want := range map[string]bool{
-		"a.": true, "A-1._b.": true, label: true, strings.Repeat(label, 3) + label[2:]: true,
-		"": false, ".": false, "a": false, "a..b.": false, "a b.": false, "é.": false, "a" + label: false, strings.Repeat(label, 3) + label[1:]: false,
-	} {
-		if isHostName(name) != want {
-			t.Errorf("%q: want %v", name, want)
-		}
-	}
-}
-
 func BenchmarkService(b *testing.B) {
 	for _, instances := range []int{5, 1000} {
 		s := serverOfMany(instances)
@@ -86,7 +73,7 @@ func BenchmarkService(b *testing.B) {
 			b.Run(fmt.Sprint(instances, "/", name), func(b *testing.B) {
 				b.ReportAllocs()
 				for b.Loop() {
-					s.respond(b.Context(), query, "udp")
+					s.respond(b.Context(), query, sender("udp"))
 				}
 			})
 		}

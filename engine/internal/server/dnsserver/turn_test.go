@@ -31,7 +31,7 @@ func TestLargeResponsesAreNotBuiltWithoutATurn(t *testing.T) {
 				s := newServer(Config{Datacenter: "dc1", Source: instances, Logger: hclog.NewNullLogger(), Gate: cpugate.New(width, nil)})
 				own := &turn{ctx: t.Context(), server: s}
 				defer own.end()
-				m := s.respond(withTurn(t.Context(), own), question(name), "tcp")
+				m := s.respond(withTurn(t.Context(), own), question(name), sender("tcp"))
 				if len(m.Answer) != want || own.dropped != (width == 0) {
 					t.Errorf("%s with %d turns: built %d answers, want %d; dropped: %t", name, width, len(m.Answer), want, own.dropped)
 				}
@@ -48,7 +48,7 @@ func TestExpiredLookupIsNotDropped(t *testing.T) {
 		defer own.end()
 		expired, cancel := context.WithTimeout(withTurn(t.Context(), own), 0)
 		defer cancel()
-		m := s.respond(expired, question("web.service.consul. SRV"), "tcp")
+		m := s.respond(expired, question("web.service.consul. SRV"), sender("tcp"))
 		if want := len(manyInstances()); len(m.Answer) != want || own.dropped {
 			t.Errorf("built %d answers, want %d; dropped: %t", len(m.Answer), want, own.dropped)
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/miekg/dns"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/dnshost"
 )
 
 const (
@@ -43,7 +44,7 @@ func (l *lookup) apex(ctx context.Context, c Catalog, q dns.Question, s subject)
 		if len(r.answer) == maxNameServers {
 			break
 		}
-		target, h := server.target(l.zone("", s.domain))
+		target, h := server.Target(l.zone("", s.domain))
 		r.answer = append(r.answer, &dns.NS{Hdr: header(s.domain, dns.TypeNS, l.cfg.NodeTTL), Ns: target})
 		r.additional[target] = addressRecords(target, h, dns.TypeANY, l.cfg.NodeTTL)
 	}
@@ -76,7 +77,7 @@ func (l *lookup) reverse(ctx context.Context, c Catalog, q dns.Question, s subje
 	}
 	var r result
 	for _, name := range names {
-		if isHostName(name) && q.Qtype == dns.TypePTR {
+		if dnshost.IsName(name) && q.Qtype == dns.TypePTR {
 			r.exists, r.answer = true, append(r.answer, &dns.PTR{Hdr: header(q.Name, dns.TypePTR, 0), Ptr: name})
 		}
 	}
@@ -85,8 +86,8 @@ func (l *lookup) reverse(ctx context.Context, c Catalog, q dns.Question, s subje
 
 // isAt reports whether DNS gives a node that address.
 func isAt(n *api.Node, address netip.Addr) bool {
-	h, _ := nodeHost(n)
-	return h.v4 == address || h.v6 == address
+	h, _ := dnshost.OfNode(n)
+	return h.V4 == address || h.V6 == address
 }
 
 // nodePointer returns the name by which a PTR record refers to a node.

@@ -8,7 +8,6 @@ package dnssource
 import (
 	"context"
 	"errors"
-	"net"
 	"net/netip"
 	"strings"
 
@@ -27,8 +26,8 @@ import (
 
 // Node describes the node that serves DNS.
 type Node struct {
-	// Name, Datacenter and Address, a host:port, locate the node for prepared queries.
-	Name, Datacenter, Address string
+	// Name and Datacenter locate the node for prepared queries.
+	Name, Datacenter string
 	// ACL holds the DNS token.
 	ACL *acl.Config
 	// DNS decides whether views are used, and how old they may be.
@@ -93,6 +92,14 @@ func (s *localNames) read(ctx context.Context, fresh dnsserver.Freshness) (kv.Ca
 	return all, err
 }
 
+// holder resolves the token of a prepared query, which has no effect without ACLs.
+func (s *localNames) holder(ctx context.Context, hash string) (*acl.Identity, error) {
+	if on, _ := s.access.On(); !on {
+		return nil, nil // the identity with every permission
+	}
+	return s.access.Holder(ctx, hash)
+}
+
 // localCatalog implements dnsserver.Catalog for one state of the replica.
 type localCatalog struct {
 	source *localNames
@@ -121,14 +128,17 @@ func (c localCatalog) ServicesAt(_ context.Context, address netip.Addr) ([]strin
 	return c.view.ServicesAt(address), nil
 }
 
-func (c localCatalog) Query(ctx context.Context, name string) (api.QueryResult, bool, error) {
+func (c localCatalog) Query(ctx context.Context, e dnsserver.Execution) (api.QueryResult, bool, error) {
 	s := c.source
 	run := prepared.Runner{
-		Holder: s.access.Holder, Datacenter: strings.ToLower(s.node.Datacenter), Others: s.others, Cache: s.node.Cache, Partition: "default",
+		Holder: s.holder, Datacenter: strings.ToLower(s.node.Datacenter), Others: s.others, Cache: s.node.Cache, Partition: "default",
 		Coordinates: s.node.Coordinates,
 	}
-	host, _, _ := net.SplitHostPort(s.node.Address) // validated; the querier is on this machine
-	found, err := run.Run(ctx, c.view, &prepared.Request{Name: name, Agent: s.node.Name, Address: host, Query: "stale"})
+	return queryResult(run.Run(ctx, c.view, &prepared.Request{Name: e.Name, Agent: s.node.Name, Address: e.Client, Need: e.Need, Query: "stale"}))
+}
+
+// queryResult converts the outcome of an execution to that of dnsserver.Catalog.Query.
+func queryResult(found *api.QueryResult, err error) (api.QueryResult, bool, error) {
 	if errors.Is(err, prepared.ErrNotFound) {
 		return api.QueryResult{}, false, nil
 	}

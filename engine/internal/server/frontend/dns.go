@@ -21,7 +21,7 @@ import (
 func (f *Frontend) DNSNode() dnssource.Node {
 	o := &f.opts
 	return dnssource.Node{
-		Name: o.Node, Datacenter: o.Datacenter, Address: o.AdvertiseAddress, ACL: &o.Restrictions.ACL, DNS: &o.DNS, Cache: f.cache,
+		Name: o.Node, Datacenter: o.Datacenter, ACL: &o.Restrictions.ACL, DNS: &o.DNS, Cache: f.cache,
 		Coordinates: func() proximity.Map {
 			if pool := f.Gossip(); pool != nil {
 				return pool.Coordinates()

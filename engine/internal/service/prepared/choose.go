@@ -53,15 +53,9 @@ func Find(all Stored, name string) (*api.PreparedQuery, error) {
 	return nil, ErrNotFound
 }
 
-// Choose returns the instances that match a query's filters, in their original order.
-func Choose(q *api.ServiceQuery, all []api.ServiceEntry) []api.ServiceEntry {
-	chosen := []api.ServiceEntry{}
-	for i := range all {
-		if e := &all[i]; isHealthy(q, e.Checks) && tagged(q.Tags, e.Service.Tags) && containsMeta(e.Node.Meta, q.NodeMeta) && containsMeta(e.Service.Meta, q.ServiceMeta) {
-			chosen = append(chosen, *e)
-		}
-	}
-	return chosen
+// Matches reports whether an instance passes a query's filters.
+func Matches(q *api.ServiceQuery, e *api.ServiceEntry) bool {
+	return isHealthy(q, e.Checks) && tagged(q.Tags, e.Service.Tags) && containsMeta(e.Node.Meta, q.NodeMeta) && containsMeta(e.Service.Meta, q.ServiceMeta)
 }
 
 func isHealthy(q *api.ServiceQuery, checks []api.HealthCheck) bool {
@@ -73,7 +67,7 @@ func fails(q *api.ServiceQuery, c *api.HealthCheck) bool {
 	return bad && !slices.Contains(q.IgnoreCheckIDs, c.CheckID)
 }
 
-// A Mismatch is everything for which Choose omits an instance.
+// A Mismatch is everything for which Matches rejects an instance.
 type Mismatch struct {
 	Checks []api.HealthCheck
 	// Tags are as in the query, so that of an unwanted one starts with "!".
@@ -109,6 +103,11 @@ func containsMeta(meta, wanted map[string]string) bool {
 		}
 	}
 	return true
+}
+
+// MayFailOver reports whether a query has other datacenters to try.
+func MayFailOver(f *api.QueryFailover) bool {
+	return f.NearestN > 0 || len(f.Datacenters) > 0 || len(f.Targets) > 0
 }
 
 // failoverOrder returns the failover datacenters in order, without duplicates. nearest lists the known datacenters, nearest

@@ -10,7 +10,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
-func TestChoose(t *testing.T) {
+func TestMatches(t *testing.T) {
 	instance := func(node, status, tags, meta string) api.ServiceEntry {
 		return api.ServiceEntry{Node: api.Node{Node: node, Meta: map[string]string{"rack": node}}, Service: api.NodeService{Tags: strings.Fields(tags), Meta: map[string]string{"v": meta}},
 			Checks: []api.HealthCheck{{CheckID: "serfHealth", Status: api.HealthPassing}, {CheckID: "up", Status: status}}}
@@ -33,8 +33,10 @@ func TestChoose(t *testing.T) {
 		{`{"ServiceMeta": {"v": "2"}, "OnlyPassing": true}`, "d"},
 	} {
 		var nodes []string
-		for _, e := range Choose(&define(t, `{"Service": `+tc.query+`}`).Service, all) {
-			nodes = append(nodes, e.Node.Node)
+		for _, e := range all {
+			if Matches(&define(t, `{"Service": `+tc.query+`}`).Service, &e) {
+				nodes = append(nodes, e.Node.Node)
+			}
 		}
 		if got := strings.Join(nodes, " "); got != tc.want {
 			t.Errorf("%s: %q, want %q", tc.query, got, tc.want)

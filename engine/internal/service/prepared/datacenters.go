@@ -169,14 +169,14 @@ func withRemoteTimeout(ctx context.Context) (context.Context, context.CancelFunc
 }
 
 // instances returns all instances of a service in another datacenter, regardless of health.
-func (o *Others) instances(ctx context.Context, name, service string, a *Request) (all []api.ServiceEntry, err error) {
+func (o *Others) instances(ctx context.Context, name, service string, a *Request) (all []*api.ServiceEntry, err error) {
 	bound, cancel := withRemoteTimeout(ctx)
 	defer cancel()
 	err = o.get(bound, name, "/v1/health/service/"+service, a.Query, a.Header, &all)
 	if ctx.Err() == nil { // a canceled caller is not the datacenter's fault
 		o.note(name, err)
 	}
-	return all, err
+	return slices.DeleteFunc(all, func(e *api.ServiceEntry) bool { return e == nil }), err // a null in the JSON
 }
 
 func (o *Others) get(ctx context.Context, name, path, query string, h http.Header, into any) error {

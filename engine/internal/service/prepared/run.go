@@ -3,8 +3,9 @@
 
 // Package prepared executes prepared queries: stored, named queries for the instances of a service.
 //
-// Validation (Check), lookup by name (Find), instance filtering (Choose) and the failover order are pure functions. A
-// Runner combines them with its node's catalog, network coordinates and connections to other datacenters.
+// Validation (Check), lookup by name (Find), instance filtering (Matches) and the failover order are pure functions. A
+// Runner combines them with a server's catalog, network coordinates and connections to other datacenters, and a ViewRunner with
+// the views of a client node. Both filter once per change of a service, and then take only what a request needs (selection.go).
 //
 // The package stores nothing. Definitions are objects in package kv.
 package prepared
@@ -13,7 +14,6 @@ import (
 	"cmp"
 	"context"
 	"encoding/json"
-	"math/rand/v2"
 	"net/http"
 	"net/netip"
 
@@ -22,6 +22,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/sorted"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/dnshost"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/lists"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/proximity"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
@@ -37,18 +38,19 @@ type Runner struct {
 	// Holder resolves the hash of a token's secret. A query that was created with a token runs with that token's
 	// permissions, and any other query with the caller's.
 	Holder func(ctx context.Context, hash string) (*acl.Identity, error)
-	// Cache, if not nil, retains decoded instances. Partition is the name of the catalog's partition.
+	// Cache, if not nil, retains decoded and selected instances. Partition is the name of the catalog's partition.
 	Cache     *memo.Cache
 	Partition string
 }
 
 // Request holds the parameters of one execution.
 type Request struct {
-	Name    string // or ID
-	Near    string // overrides the query's Near
-	Agent   string // the node that received the request, for _agent
-	Address string // the client's address, for _ip
-	Limit   int    // 0 for no limit
+	Name    string       // or ID
+	Near    string       // overrides the query's Near
+	Agent   string       // the node that received the request, for _agent
+	Address netip.Addr   // the client's, for _ip
+	Limit   int          // 0 for no limit
+	Need    dnshost.Need // of a DNS response; it replaces Limit
 	// Header and Query are forwarded to other datacenters. They carry the caller's token and the consistency mode.
 	Header http.Header
 	Query  string
@@ -94,16 +96,21 @@ func (r *Runner) Run(ctx context.Context, c acl.ReadableCatalog, a *Request) (*a
 	if err != nil {
 		return nil, err
 	}
-	local, err := r.instances(ctx, c, q.Service.Service)
+	local, err := r.service(ctx, c.All, q.Service.Service)
 	if err != nil {
 		return nil, err
 	}
-	found, err := r.choose(cpugate.Begin(ctx), c, q, a, local)
+	found, err := local.selection(ctx, r.Cache, &q.Service, c.ID)
 	if err != nil {
 		return nil, err
 	}
-	result := &api.QueryResult{Service: q.Service.Service, Nodes: limited(found, a.Limit), DNS: q.DNS, Datacenter: r.Datacenter}
-	if len(found) > 0 || !c.ID.May(aclrules.Service, q.Service.Service, aclrules.Read) { // do not fail over without permission, because another datacenter may have no ACLs
+	reportHidden(c, found)
+	order, err := found.nearest(ctx, From(c, cmp.Or(a.Near, q.Service.Near), a.Agent, a.Address), r.Coordinates)
+	if err != nil {
+		return nil, err
+	}
+	result := &api.QueryResult{Service: q.Service.Service, Nodes: found.take(order, a), DNS: q.DNS, Datacenter: r.Datacenter}
+	if len(found.entries) > 0 || !c.ID.May(aclrules.Service, q.Service.Service, aclrules.Read) { // do not fail over without permission, because another datacenter may have no ACLs
 		return result, nil
 	}
 	f := &q.Service.Failover
@@ -113,99 +120,65 @@ func (r *Runner) Run(ctx context.Context, c acl.ReadableCatalog, a *Request) (*a
 		if err != nil {
 			continue // try the next datacenter
 		}
-		if found = Choose(&q.Service, visible(c, all)); len(found) > 0 {
-			rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
-			result.Nodes, result.Datacenter = limited(found, a.Limit), name
+		found = newSelection(&q.Service, lists.SightOf(c.ID), all)
+		reportHidden(c, found)
+		if len(found.entries) > 0 {
+			result.Nodes, result.Datacenter = found.take(found.shuffled(), a), name
 			break
 		}
 	}
 	return result, nil
 }
 
-// choose returns the visible instances that a query selects, in their order.
-func (r *Runner) choose(work *cpugate.Work, c acl.ReadableCatalog, q *api.PreparedQuery, a *Request, all []api.ServiceEntry) ([]api.ServiceEntry, error) {
-	defer work.Done()
-	if err := work.Spend(len(all) * chooseCost); err != nil {
-		return nil, err
+func reportHidden(c acl.ReadableCatalog, s *selection) {
+	if s.hidden && c.Hidden != nil {
+		c.Hidden()
 	}
-	found := Choose(&q.Service, visible(c, all))
-	rand.Shuffle(len(found), func(i, j int) { found[i], found[j] = found[j], found[i] })
-	if from := From(c, cmp.Or(a.Near, q.Service.Near), a.Agent, a.Address); from != "" {
-		proximity.Sort(found, from, r.Coordinates(), func(e *api.ServiceEntry) string { return e.Node.Node })
-	}
-	return found, nil
 }
 
-// chooseCost is the effort of checking and copying an instance, in the unit of cpugate.Work.Spend.
-const chooseCost = 64
+// storedService is a service with the rows of the catalog that it was decoded from.
+type storedService struct {
+	service
 
-// decoded are the instances of a service, each with the entry that it decodes to.
-type decoded struct {
 	rows     lists.List[*kv.Instance]
 	rowBytes int
-	byKey    sorted.Derived[*api.ServiceEntry]
-	entries  []api.ServiceEntry
 }
 
-// InstanceBytes is the typical size of an instance's JSON.
-const InstanceBytes = 1 << 10
-
-// instances returns all instances of a service, which the caller must not modify. It decodes only those that have
-// changed since the last call.
-func (r *Runner) instances(ctx context.Context, c acl.ReadableCatalog, service string) ([]api.ServiceEntry, error) {
-	version := c.All.Index(kv.Query{Kind: kv.QueryService, Key: service})
-	all, err := memo.Get(ctx, r.Cache, memo.Key(r.Partition, service), version, func(ctx context.Context, previous decoded) (next decoded, _ int, err error) {
+// service returns all instances of a service. It decodes only those that have changed since the last call.
+func (r *Runner) service(ctx context.Context, c kv.Catalog, name string) (service, error) {
+	key, version := memo.Key(r.Partition, name), c.Index(kv.Query{Kind: kv.QueryService, Key: name})
+	stored, err := memo.Get(ctx, r.Cache, key, version, func(ctx context.Context, previous storedService) (next storedService, _ int, err error) {
 		work := cpugate.Begin(ctx)
 		defer work.Done()
-		next.rows, err = previous.rows.At(c.All, kv.Selection{Kind: kv.QueryService, Service: service}, work.Spend, lists.Rows)
+		next.key, next.version = key, version
+		next.rows, err = previous.rows.At(c, kv.Selection{Kind: kv.QueryService, Service: name}, work.Spend, lists.Rows)
 		if err != nil {
 			return next, 0, err
 		}
 		next.rowBytes = previous.rowBytes + sorted.Growth(previous.rows.Map, next.rows.Map, lists.JSONBytes)
-		next.byKey, err = sorted.Derive(previous.byKey, next.rows.Map, func(rows *kv.Instance) (*api.ServiceEntry, error) {
-			if err := work.Spend(lists.JSONBytes(rows)); err != nil {
-				return nil, err
-			}
-			return new(rows.Entry()), nil
+		next.entries, err = sorted.Derive(previous.entries, next.rows.Map, func(rows *kv.Instance) (*api.ServiceEntry, error) {
+			return decode(work, rows)
 		})
-		if err == nil {
-			err = work.Spend(next.rows.Len() * lists.RowCost)
-		}
-		if err != nil {
-			return next, 0, err
-		}
-		next.entries = make([]api.ServiceEntry, 0, next.rows.Len())
-		for _, entry := range next.byKey.All() {
-			next.entries = append(next.entries, *entry)
-		}
-		return next, 3*InstanceBytes*next.rows.Len() + next.rowBytes, nil
+		return next, entryBytes*next.rows.Len() + next.rowBytes, err
 	})
-	return all.entries, err
-}
-
-func visible(c acl.ReadableCatalog, all []api.ServiceEntry) []api.ServiceEntry {
-	return acl.Visible(all, c.Hidden, func(e *api.ServiceEntry) bool {
-		return c.ID.May(aclrules.Node, e.Node.Node, aclrules.Read) && c.ID.May(aclrules.Service, e.Service.Service, aclrules.Read)
-	})
-}
-
-func limited(all []api.ServiceEntry, limit int) []api.ServiceEntry {
-	if limit > 0 && len(all) > limit {
-		return all[:limit]
-	}
-	return all
+	return stored.service, err
 }
 
 // From resolves near to a node name. near is a node name or ID, _agent, or _ip for the node with the client's address.
-// The result is empty if near is empty or no node has that address.
-func From(c acl.ReadableCatalog, near, agent, address string) string {
+// A client without an address, or with a loopback address that no node has, is on the agent's machine. The result is empty if
+// near is empty or no node has the address.
+func From(c acl.ReadableCatalog, near, agent string, address netip.Addr) string {
 	switch near {
 	case "":
 		return ""
 	case "_agent":
 		return agent
 	case "_ip":
-		return nodeAt(c, address)
+		node := nodeAt(c, address)
+		if node == "" && (!address.IsValid() || address.IsLoopback()) {
+			return agent
+		}
+		return node
 	}
 	if n, ok := c.Node(near); ok {
 		return n.Node
@@ -215,7 +188,7 @@ func From(c acl.ReadableCatalog, near, agent, address string) string {
 
 // nodeAt returns the first visible node with an address, or the empty string. Like a list of all nodes, it marks the
 // response as filtered if any node is hidden from the caller.
-func nodeAt(c acl.ReadableCatalog, address string) string {
+func nodeAt(c acl.ReadableCatalog, address netip.Addr) string {
 	if c.Hidden != nil && !c.ID.MayAll(aclrules.Node, "", aclrules.Read) {
 		for node := range c.All.NodeRows() {
 			if !c.ID.May(aclrules.Node, node.Name(), aclrules.Read) {
@@ -224,15 +197,12 @@ func nodeAt(c acl.ReadableCatalog, address string) string {
 			}
 		}
 	}
-	if address == "" {
+	if !address.IsValid() {
 		return ""
 	}
-	candidates := c.All.NodeRows()
-	if ip, err := netip.ParseAddr(address); err == nil {
-		candidates = c.All.NodesAt(ip)
-	}
-	for node := range candidates {
-		if c.ID.May(aclrules.Node, node.Name(), aclrules.Read) && node.Node().Address == address {
+	for node := range c.All.NodesAt(address) { // it also yields nodes that have it as a tagged address
+		own, _ := netip.ParseAddr(node.Node().Address) // the zero Addr for a host name
+		if own.Unmap() == address && c.ID.May(aclrules.Node, node.Name(), aclrules.Read) {
 			return node.Name()
 		}
 	}

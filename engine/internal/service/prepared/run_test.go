@@ -9,6 +9,7 @@ import (
 	"errors"
 	"io"
 	"net/http"
+	"net/netip"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -95,7 +96,9 @@ func TestRun(t *testing.T) {
 	}{
 		{Request{Name: "here", Agent: "on-10.0.0.3"}, result{"on-10.0.0.3", 5, 0, "dc1", ""}},
 		{Request{Name: "here", Agent: "on-10.0.0.3", Near: "ON-10.0.0.5", Limit: 2}, result{"on-10.0.0.5", 2, 0, "dc1", ""}},
-		{Request{Name: "client", Address: "10.0.0.4"}, result{"on-10.0.0.4", 5, 0, "dc1", ""}},
+		{Request{Name: "client", Agent: "on-10.0.0.3", Address: netip.MustParseAddr("10.0.0.4")}, result{"on-10.0.0.4", 5, 0, "dc1", ""}},
+		{Request{Name: "client", Agent: "on-10.0.0.3", Address: netip.MustParseAddr("127.0.0.1")}, result{"on-10.0.0.3", 5, 0, "dc1", ""}},
+		{Request{Name: "client", Agent: "on-10.0.0.3"}, result{"on-10.0.0.3", 5, 0, "dc1", ""}},
 		{Request{Name: "id-of-here", Agent: "on-10.0.0.2", Limit: 9}, result{"on-10.0.0.2", 5, 0, "dc1", ""}},
 		{Request{Name: "near"}, result{"", 0, 1, "dc1", ""}}, // only the nearest datacenter is queried
 		{Request{Name: "nearer"}, result{"there", 1, 1, "close", ""}},

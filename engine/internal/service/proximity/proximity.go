@@ -1,12 +1,14 @@
 // Copyright (c) The Holdfast Authors
 // SPDX-License-Identifier: MPL-2.0
 
-// Package proximity sorts nodes by proximity, using the network coordinates from gossip.
+// Package proximity orders nodes by proximity, using the network coordinates from gossip, or else at random.
 package proximity
 
 import (
 	"cmp"
+	"iter"
 	"math"
+	"math/rand/v2"
 	"slices"
 	"strings"
 
@@ -22,12 +24,34 @@ func Sort[T any](all []T, from string, where Map, nodeOf func(*T) string) {
 	if from == "" || len(all) < 2 {
 		return
 	}
-	type place struct {
-		one T
-		far float64 // seconds
+	for i, p := range rank(all, from, where, nodeOf) {
+		all[i] = p.one
 	}
+}
+
+// Tiers is like Sort, but leaves all as it is, and returns one group for each distance.
+func Tiers[T any](all []T, from string, where Map, nodeOf func(*T) string) (tiers [][]T) {
+	places := rank(all, from, where, nodeOf)
+	sorted := make([]T, len(places))
+	start := 0
+	for i, p := range places {
+		sorted[i] = p.one
+		if i == len(places)-1 || places[i+1].far != p.far {
+			tiers = append(tiers, sorted[start:i+1])
+			start = i + 1
+		}
+	}
+	return tiers
+}
+
+type place[T any] struct {
+	one T
+	far float64 // seconds
+}
+
+func rank[T any](all []T, from string, where Map, nodeOf func(*T) string) []place[T] {
 	known := map[string]float64{}
-	places := make([]place, len(all))
+	places := make([]place[T], len(all))
 	for i := range all {
 		node := nodeOf(&all[i])
 		far, ok := known[node]
@@ -35,11 +59,29 @@ func Sort[T any](all []T, from string, where Map, nodeOf func(*T) string) {
 			far = where.between(from, node)
 			known[node] = far
 		}
-		places[i] = place{all[i], far}
+		places[i] = place[T]{all[i], far}
 	}
-	slices.SortStableFunc(places, func(a, b place) int { return cmp.Compare(a.far, b.far) })
-	for i := range places {
-		all[i] = places[i].one
+	slices.SortStableFunc(places, func(a, b place[T]) int { return cmp.Compare(a.far, b.far) })
+	return places
+}
+
+// Shuffled yields each element once, in a uniformly random order. Its cost depends only on how many the caller takes.
+func Shuffled[T any](all []T) iter.Seq[T] {
+	return func(yield func(T) bool) {
+		moved := map[int]T{} // a Fisher-Yates shuffle that records its swaps instead of making them
+		at := func(n int) T {
+			if one, ok := moved[n]; ok {
+				return one
+			}
+			return all[n]
+		}
+		for left := len(all); left > 0; left-- {
+			n := rand.IntN(left)
+			if !yield(at(n)) {
+				return
+			}
+			moved[n] = at(left - 1)
+		}
 	}
 }
 

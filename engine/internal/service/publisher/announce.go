@@ -43,6 +43,7 @@ func (p *Publisher) changedTopics(c kv.Catalog, since kv.Position) (topics []*to
 	}
 	add(viewproto.Service, services)
 	add(viewproto.Node, nodes)
+	add(viewproto.Queries, []string{""}) // its index shows whether it has changed
 	return topics
 }
 

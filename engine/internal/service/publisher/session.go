@@ -407,7 +407,8 @@ func (s *session) authorize(ctx context.Context, f *feed, all bool, u *viewproto
 		if check {
 			sub.members = nil
 		}
-		if f.version.all == nil || (check && !s.resolve(ctx, &sub.subscriber)) {
+		refused := check && (!s.resolve(ctx, &sub.subscriber) || !sub.mayHold(f.topic.name.Kind))
+		if refused || f.version.all == nil {
 			s.remove(f, id)
 			u.Ended = append(u.Ended, id)
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/service/viewproto"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
 
 // A subscriber is the part of a subscription that is the same for every kind of topic.
@@ -35,7 +36,13 @@ func (sub *subscriber) assign(u *viewproto.Update, grant viewproto.Grant) {
 
 // serves reports whether a kind of topic is known.
 func serves(kind viewproto.Kind) bool {
-	return kind == viewproto.Service || kind == viewproto.Node || kind.HasKeys()
+	return kind == viewproto.Service || kind == viewproto.Node || kind == viewproto.Queries || kind.HasKeys()
+}
+
+// mayHold reports whether a resolved token may have a view of a topic of the catalog. A part of the prepared queries would be
+// useless, because a hidden one can take precedence.
+func (sub *subscriber) mayHold(kind viewproto.Kind) bool {
+	return kind != viewproto.Queries || sub.who.MayAll(aclrules.Query, "", aclrules.Read)
 }
 
 var tooManyViews = &budget.Refusal{

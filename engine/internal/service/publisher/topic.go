@@ -32,6 +32,7 @@ type topic struct {
 		// index is that of the topic's query, and position that of the whole catalog, when newest was last found current.
 		index, position uint64
 		instances       lists.List[*kv.Instance] // of a service
+		definitions     definitions              // of viewproto.Queries
 	}
 }
 
@@ -46,8 +47,11 @@ type version struct {
 }
 
 func (t *topic) query() kv.Query {
-	if t.name.Kind == viewproto.Node { // a node's own index also covers its services, and not its ID
+	switch t.name.Kind {
+	case viewproto.Node: // a node's own index also covers its services, and not its ID
 		return kv.Query{Kind: kv.QueryNodes}
+	case viewproto.Queries:
+		return kv.Query{Kind: kv.QueryPrepared}
 	}
 	return kv.Query{Kind: kv.QueryService, Key: t.name.Name}
 }
@@ -62,7 +66,11 @@ func (t *topic) at(c kv.Catalog) *version {
 		return last
 	}
 	index := c.Index(t.query())
-	if last == nil || index != t.mu.index {
+	switch {
+	case last != nil && index == t.mu.index:
+	case t.name.Kind == viewproto.Queries:
+		t.mu.newest, t.mu.definitions = t.mu.definitions.next(last, index, c)
+	default:
 		next := newVersion(last, index, t.instancesLocked(c))
 		if last == nil || t.name.Kind != viewproto.Node || next.all.Digest != last.all.Digest {
 			t.mu.newest = next

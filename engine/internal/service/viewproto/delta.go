@@ -23,6 +23,8 @@ type Digest [16]byte
 // An Item is an instance with its encoding. It is immutable.
 type Item struct {
 	kv.Instance
+	// Definition is set in the topic Queries, whose instances have only a key (definition.go).
+	Definition []byte
 
 	encoded []byte
 	digest  Digest
@@ -33,7 +35,7 @@ func NewItem(i *kv.Instance) *Item { return itemOf(i, slices.Clone(kv.AppendInst
 
 func itemOf(i *kv.Instance, encoded []byte) *Item {
 	sum := sha256.Sum256(encoded)
-	return &Item{*i, encoded, Digest(sum[:])}
+	return &Item{Instance: *i, encoded: encoded, digest: Digest(sum[:])}
 }
 
 // Bytes returns the length of the encoding.
@@ -267,12 +269,11 @@ func (p *patcher) step() error {
 	if n > len(p.steps) {
 		return errSteps
 	}
-	encoded := slices.Concat(before, p.steps[:n], after)
-	instance, err := kv.DecodeInstance(encoded)
+	item, err := decodeItem(slices.Concat(before, p.steps[:n], after))
 	if err != nil {
-		return fmt.Errorf("%w: %w", ErrMalformed, err)
+		return err
 	}
 	p.steps = p.steps[n:]
-	p.added = append(p.added, sorted.Entry[*Item]{Key: instance.Key, Value: itemOf(&instance, encoded)})
+	p.added = append(p.added, sorted.Entry[*Item]{Key: item.Key, Value: item})
 	return nil
 }

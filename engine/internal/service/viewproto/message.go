@@ -41,6 +41,8 @@ const (
 	Prefix Kind = 4
 	// Names is like Prefix, but its entries have only their names.
 	Names Kind = 5
+	// Queries has the definitions of all prepared queries that have an alias. The topic has no name. Servers of 0.6.0 refuse it.
+	Queries Kind = 6
 )
 
 // HasKeys reports whether the streams of a kind carry a KeyList.
@@ -57,6 +59,9 @@ type Topic struct {
 func NewTopic(kind Kind, name string) Topic {
 	if kind.HasKeys() {
 		return Topic{kind, name}
+	}
+	if kind == Queries {
+		return Topic{Kind: kind}
 	}
 	b := []byte(name)
 	for i, c := range b {

@@ -194,6 +194,7 @@ func FuzzApply(f *testing.F) {
 	register(f, m, 7, api.HealthWarning)
 	f.Add(Diff(from, listOf(m)))
 	f.Add(Diff(Empty, listOf(m)))
+	f.Add(Diff(Empty, Empty.Next(Empty.Items.With([]sorted.Entry[*Item]{{Key: "q", Value: NewDefinition("q", []byte("{}"))}}))))
 	f.Fuzz(func(t *testing.T, delta []byte) {
 		to, err := Apply(from, delta)
 		if err != nil {
