@@ -24,6 +24,6 @@
 //
 //   - A request's context belongs to the connection, and is not canceled when the client disconnects during the
 //     request.
-//   - The response is buffered until the handler returns, unless a single large write matches its Content-Length.
+//   - The response is buffered until the handler returns or flushes it, unless a single large write matches its Content-Length.
 //   - Except for strings, no part of the request may be used after the handler returns.
 package fastpath

@@ -21,8 +21,9 @@ type responseWriter struct {
 	status int
 	head   []byte  // status line and headers
 	out    *[]byte // headRoom bytes followed by the body; nil until needed
-	sent   bool
-	last   bool // the connection closes after this response
+	sent   bool    // the headers are sent, so the rest of the body is not buffered
+	left   int     // after that, how much of the body is due, or inChunks
+	last   bool    // the connection closes after this response
 	err    error
 }
 
@@ -34,6 +35,8 @@ const (
 	// longBytes is the size from which a body that is written in one call is sent unbuffered. Otherwise a slow client
 	// would pin a copy in memory.
 	longBytes = 32 << 10
+	// inChunks is the length of a body that is flushed without a Content-Length.
+	inChunks = -1
 )
 
 var buffers = sync.Pool{New: func() any { b := make([]byte, headRoom, 2*headRoom); return &b }}
@@ -53,14 +56,11 @@ func (a *responseWriter) Write(p []byte) (int, error) {
 	if err := a.body(); err != nil {
 		return 0, err
 	}
-	if len(p) >= longBytes && a.out == nil && a.header.Get("Content-Length") == strconv.Itoa(len(p)) {
-		a.begin(p, time.Now())
-		if _, a.err = a.conn.Write(a.head); a.err != nil {
-			return 0, a.err
-		}
-		var n int
-		n, a.err = a.conn.Write(p)
-		return n, a.err
+	if !a.sent && len(p) >= longBytes && a.out == nil && a.header.Get("Content-Length") == strconv.Itoa(len(p)) {
+		a.sendHead(p, len(p))
+	}
+	if a.sent {
+		return a.stream(p)
 	}
 	b := a.buffer()
 	*b = append(*b, p...)
@@ -72,19 +72,65 @@ func (a *responseWriter) WriteString(s string) (int, error) {
 	if err := a.body(); err != nil {
 		return 0, err
 	}
+	if a.sent {
+		return a.stream([]byte(s))
+	}
 	b := a.buffer()
 	*b = append(*b, s...)
 	return len(s), nil
 }
 
-// body sets the default status, and returns an error if no more body may be written.
+// FlushError supports http.ResponseController. Later writes are sent immediately.
+func (a *responseWriter) FlushError() error {
+	a.WriteHeader(http.StatusOK)
+	if a.sent || !hasBody(a.status) {
+		return a.err
+	}
+	length, err := strconv.Atoi(a.header.Get("Content-Length"))
+	if err != nil || length < 0 {
+		length = inChunks
+	}
+	body := slices.Clone((*a.buffer())[headRoom:])
+	a.recycle()
+	a.sendHead(body, length)
+	_, err = a.stream(body)
+	return err
+}
+
+// sendHead sends the headers of a body that starts with the given bytes.
+func (a *responseWriter) sendHead(start []byte, length int) {
+	a.begin(start, length, time.Now())
+	a.left = length
+	_, a.err = a.conn.Write(a.head)
+}
+
+// stream sends a part of the body after sendHead.
+func (a *responseWriter) stream(p []byte) (int, error) {
+	switch {
+	case a.err != nil || len(p) == 0:
+	case a.left == inChunks:
+		chunk := a.buffer()
+		*chunk = append(strconv.AppendInt(*chunk, int64(len(p)), 16), "\r\n"...)
+		*chunk = append(append(*chunk, p...), "\r\n"...)
+		_, a.err = a.conn.Write((*chunk)[headRoom:])
+		a.recycle()
+	case len(p) > a.left:
+		return 0, http.ErrContentLength
+	default:
+		a.left -= len(p)
+		_, a.err = a.conn.Write(p)
+	}
+	if a.err != nil {
+		return 0, a.err
+	}
+	return len(p), nil
+}
+
+// body sets the default status, and returns an error if that allows no body.
 func (a *responseWriter) body() error {
 	a.WriteHeader(http.StatusOK)
-	switch {
-	case !hasBody(a.status):
+	if !hasBody(a.status) {
 		return http.ErrBodyNotAllowed
-	case a.sent:
-		return http.ErrContentLength
 	}
 	return nil
 }
@@ -98,6 +144,15 @@ func (a *responseWriter) buffer() *[]byte {
 		a.out = buffers.Get().(*[]byte) //nolint:forcetypeassert // the pool holds only this type
 	}
 	return a.out
+}
+
+// recycle reverses buffer.
+func (a *responseWriter) recycle() {
+	if cap(*a.out) <= maxPooledBytes {
+		*a.out = (*a.out)[:headRoom]
+		buffers.Put(a.out)
+	}
+	a.out = nil
 }
 
 // SetReadDeadline supports http.ResponseController.
@@ -115,27 +170,32 @@ func (a *responseWriter) SetWriteDeadline(t time.Time) error {
 // finish sends the response, and reports whether the connection may be reused.
 func (a *responseWriter) finish(now time.Time) bool {
 	a.WriteHeader(http.StatusOK)
-	if !a.sent {
+	switch {
+	case !a.sent:
 		a.send(now)
+	case a.left == inChunks && a.err == nil:
+		_, a.err = a.conn.Write([]byte("0\r\n\r\n"))
+	case a.left > 0:
+		a.last = true // the client must see that the body is incomplete
 	}
 	again := a.err == nil && !a.last
-	a.status, a.sent, a.last, a.err = 0, false, false, nil
+	a.status, a.sent, a.left, a.last, a.err = 0, false, 0, false, nil
 	clear(a.header)
 	return again
 }
 
-// begin builds the headers for body and sets the write deadline.
-func (a *responseWriter) begin(body []byte, now time.Time) {
+// begin builds the headers for a body of a length that starts with the given bytes, and sets the write deadline.
+func (a *responseWriter) begin(start []byte, length int, now time.Time) {
 	a.sent = true
-	if len(body) > 0 && a.header["Content-Type"] == nil {
-		a.header["Content-Type"] = []string{http.DetectContentType(body)}
+	if len(start) > 0 && a.header["Content-Type"] == nil {
+		a.header["Content-Type"] = []string{http.DetectContentType(start)}
 	}
 	a.last = strings.EqualFold(a.header.Get("Connection"), "close")
 	if !a.last && a.conn.server.ending.Load() {
 		a.last = true
 		a.header["Connection"] = []string{"close"}
 	}
-	a.head = a.appendHead(a.head[:0], len(body), now)
+	a.head = a.appendHead(a.head[:0], length, now)
 	if long := a.conn.server.WriteTimeout; a.conn.writeUntil.Sub(now) < long {
 		a.conn.writeUntil = after(now, long+long/4)
 		_ = a.conn.SetWriteDeadline(a.conn.writeUntil) // the write reports a broken connection
@@ -146,18 +206,14 @@ func (a *responseWriter) begin(body []byte, now time.Time) {
 func (a *responseWriter) send(now time.Time) {
 	out := *a.buffer()
 	body := out[headRoom:]
-	a.begin(body, now)
+	a.begin(body, len(body), now)
 	if unused := headRoom - len(a.head); unused >= 0 {
 		copy(out[unused:], a.head)
 		_, a.err = a.conn.Write(out[unused:])
 	} else {
 		_, a.err = a.conn.Write(slices.Concat(a.head, body))
 	}
-	if cap(out) <= maxPooledBytes {
-		*a.out = out[:headRoom]
-		buffers.Put(a.out)
-	}
-	a.out = nil
+	a.recycle()
 }
 
 func (a *responseWriter) appendHead(b []byte, length int, now time.Time) []byte {
@@ -190,6 +246,9 @@ func (a *responseWriter) appendHead(b []byte, length int, now time.Time) []byte 
 func (a *responseWriter) appendLength(b []byte, length int) []byte {
 	if !hasBody(a.status) {
 		return b
+	}
+	if length == inChunks {
+		return append(b, "Transfer-Encoding: chunked\r\n"...)
 	}
 	return append(strconv.AppendInt(append(b, "Content-Length: "...), int64(length), 10), "\r\n"...)
 }

@@ -57,7 +57,7 @@ func (f *Frontend) serveClients(cfg wiring.Config, ln net.Listener, anyHost bool
 	s.Handler = f.balancer.CloseWhileDraining(s.Handler)
 	f.conns.Attach(s, false)
 	var server *fastpath.Server
-	if cfg.Relay != nil { // it streams responses and uses requests after the handler returns, which the fast path does not allow
+	if cfg.Front != nil { // its proxy uses requests after the handler returns, which the fast path does not allow
 		server = fastpath.New(s, nil)
 	} else {
 		server = withFastPath(&f.opts, s)

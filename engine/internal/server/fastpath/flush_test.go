@@ -1,0 +1,53 @@
+// Copyright (c) The Holdfast Authors
+// SPDX-License-Identifier: MPL-2.0
+
+package fastpath
+
+import (
+	"io"
+	"net/http"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+// A client node relays a large response in pieces, which must not accumulate in its memory.
+func TestFlushedResponseIsStreamed(t *testing.T) {
+	for length, complete := range map[string]bool{"": true, "16": true, "17": false} {
+		synctest.Test(t, func(t *testing.T) {
+			_, ln := start(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
+				if length != "" {
+					w.Header().Set("Content-Length", length)
+				}
+				_, _ = io.WriteString(w, "first ")
+				_ = http.NewResponseController(w).Flush()
+				_, _ = w.Write(nil)
+				_, _ = w.Write([]byte("second"))
+				time.Sleep(time.Second)
+				_, _ = io.WriteString(w, " end")
+			}))
+			c := ln.dial()
+			defer c.Close()
+			for range 2 {
+				c.send(t, "GET /brief HTTP/1.1\r\nHost: a\r\n\r\n")
+				sent := time.Now()
+				resp, err := http.ReadResponse(c.r, nil)
+				if err != nil {
+					t.Fatal(err)
+				}
+				var body strings.Builder
+				if _, err := io.CopyN(&body, resp.Body, int64(len("first second"))); err != nil || time.Since(sent) > 0 {
+					t.Errorf("length %q: the start arrived after %v: %v", length, time.Since(sent), err)
+				}
+				_, err = io.Copy(&body, resp.Body)
+				if body.String() != "first second end" || (err == nil) != complete {
+					t.Errorf("length %q: %q: %v", length, body.String(), err)
+				}
+				if !complete {
+					return
+				}
+			}
+		})
+	}
+}
