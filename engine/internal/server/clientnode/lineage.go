@@ -4,6 +4,7 @@
 package clientnode
 
 import (
+	"cmp"
 	"encoding/json"
 	"errors"
 	"fmt"
@@ -29,6 +30,9 @@ type lineageTransport struct {
 		sync.Mutex
 		newest lineage.ID
 		warned bool // since newest changed
+		// The last header that was decoded, and its ID. All responses of a cluster have the same.
+		header string
+		id     lineage.ID
 	}
 }
 
@@ -47,14 +51,16 @@ func (t *lineageTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 }
 
 func (t *lineageTransport) admit(server, header string) error {
-	var id lineage.ID
-	if header != "" {
-		if err := json.Unmarshal([]byte(header), &id); err != nil {
-			return fmt.Errorf("invalid %s header: %w", frontend.LineageHeader, err)
-		}
-	}
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if header != t.mu.header {
+		var id lineage.ID
+		if err := json.Unmarshal([]byte(cmp.Or(header, "{}")), &id); err != nil {
+			return fmt.Errorf("invalid %s header: %w", frontend.LineageHeader, err)
+		}
+		t.mu.header, t.mu.id = header, id
+	}
+	id := t.mu.id
 	switch relation := t.mu.newest.Compare(id); {
 	case relation == lineage.Older:
 		if !t.mu.warned {
