@@ -13,8 +13,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/net/http2/hpack"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
@@ -66,7 +64,7 @@ func (c *linkConn) Write(b []byte) (int, error) {
 	c.meter.last.Store(c)
 	c.meter.size.Add(int64(len(b)))
 	if c.meter.polled {
-		b = bytes.Replace(b, hpack.AppendHuffmanString(nil, "/_link/status"), hpack.AppendHuffmanString(nil, "/_kiln/status"), 1)
+		b = bytes.Replace(b, []byte("/_link/status"), []byte("/_kiln/status"), 1)
 	}
 	return c.Conn.Write(b)
 }

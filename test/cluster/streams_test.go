@@ -6,6 +6,7 @@ package cluster
 import (
 	"bytes"
 	"context"
+	"encoding/binary"
 	"fmt"
 	"net"
 	"net/http"
@@ -17,8 +18,6 @@ import (
 	"testing"
 	"time"
 
-	"golang.org/x/net/http2/hpack"
-
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/tier"
@@ -26,42 +25,53 @@ import (
 
 // A sniffer finds the requests in what a client node without TLS writes to one connection.
 type sniffer struct {
-	headers *hpack.Decoder
-	rest    []byte // an incomplete frame
+	offered  bool   // the last request has offered an upgrade
+	upgraded bool   // it carries the frames of package multiplex
+	rest     []byte // an incomplete frame
 }
 
 var requestLine = regexp.MustCompile(`^(GET|PUT|POST|DELETE) /`)
 
 // requests returns a text for each request that starts with its method and path, and contains the names of its headers.
 func (s *sniffer) requests(b []byte) (all []string) {
-	const frameHead, typeHeaders = 9, 1
+	const frameHeader, kindHead, lastFlag = 13, 1, 0x80
 	switch {
-	case bytes.HasPrefix(b, []byte("PRI * HTTP/2.0")):
-		s.headers = hpack.NewDecoder(4096, nil)
-		b = b[len("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n"):]
-	case s.headers == nil && requestLine.Match(b):
+	case s.upgraded:
+	case requestLine.Match(b):
+		s.offered = bytes.Contains(b, []byte("Upgrade: holdfast-streams/2"))
 		return []string{string(b)}
-	case s.headers == nil:
+	case s.offered:
+		s.upgraded = true
+	default:
 		return nil
 	}
 	b = slices.Concat(s.rest, b)
-	for len(b) >= frameHead {
-		end := frameHead + int(b[0])<<16 + int(b[1])<<8 + int(b[2])
+	for len(b) >= frameHeader {
+		end := frameHeader + int(binary.LittleEndian.Uint32(b[9:]))
 		if end > len(b) {
 			break
 		}
-		if b[3] == typeHeaders {
-			fields, _ := s.headers.DecodeFull(b[frameHead:end]) // the server decodes the same bytes
-			values := map[string]string{}
-			for _, f := range fields {
-				values[http.CanonicalHeaderKey(f.Name)] = f.Value
-			}
-			all = append(all, fmt.Sprintln(values[":method"], values[":path"], values))
+		if b[0]&^lastFlag == kindHead {
+			texts := textsOfHead(b[frameHeader:end])
+			all = append(all, fmt.Sprintln(texts[0], texts[2], texts[3:]))
 		}
 		b = b[end:]
 	}
 	s.rest = b
 	return all
+}
+
+// textsOfHead returns the method, the host and the target of a request, and the names and values of its headers.
+func textsOfHead(payload []byte) (texts []string) {
+	head := bytes.NewBuffer(payload[4 : 4+binary.LittleEndian.Uint32(payload)])
+	for range 3 { // the status, the length and the number of headers
+		_, _ = binary.ReadUvarint(head) // the server decodes the same bytes
+	}
+	for head.Len() > 0 {
+		n, _ := binary.ReadUvarint(head)
+		texts = append(texts, string(head.Next(int(n))))
+	}
+	return texts
 }
 
 func withoutViews(cfg *node.Config) { cfg.Restrictions.DisableCache = true }
@@ -143,7 +153,6 @@ func (c *Cluster) changeKey(at *node.Client, results <-chan reading, count int) 
 	}
 }
 
-// The watches exceed the 100 streams that HTTP/2 assumes at first.
 func TestWatchesShareAConnection(t *testing.T) {
 	tier.Costly(t)
 	t.Parallel()
@@ -230,7 +239,7 @@ func TestStreamsAreChargedForMemory(t *testing.T) {
 	})
 }
 
-// What HTTP/1.1 accepts and HTTP/2 does not must not be taken for a failure of the server.
+// What HTTP/1.1 accepts and a stream does not must not be taken for a failure of the server.
 func TestUnusualHeadersAreRelayed(t *testing.T) {
 	t.Parallel()
 	virtual.Test(t, func(t *testing.T) {

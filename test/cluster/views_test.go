@@ -17,7 +17,6 @@ import (
 
 	"github.com/google/go-cmp/cmp"
 	"github.com/miekg/dns"
-	"golang.org/x/net/http2/hpack"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/node"
 	"github.com/holdfastdb/terraform-provider-holdfast/test/internal/virtual"
@@ -237,7 +236,7 @@ type viewlessConn struct {
 // Write implements net.Conn.
 func (c viewlessConn) Write(b []byte) (int, error) {
 	if c.refuses.Load() {
-		b = bytes.Replace(b, hpack.AppendHuffmanString(nil, "/_link/views"), hpack.AppendHuffmanString(nil, "/_kiln/views"), 1)
+		b = bytes.Replace(b, []byte("/_link/views"), []byte("/_kiln/views"), 1)
 	}
 	return c.Conn.Write(b)
 }

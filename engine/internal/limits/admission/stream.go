@@ -12,7 +12,7 @@ import (
 const (
 	// streamBytes is the goroutine and the buffers of a stream.
 	streamBytes = 20 << 10
-	// multiplexBytes is what HTTP/2 adds to a connection: a goroutine, a frame and the tables of headers.
+	// multiplexBytes is what streams add to a connection: its goroutines and its buffers.
 	multiplexBytes = 32 << 10
 )
 

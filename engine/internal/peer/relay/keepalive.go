@@ -32,9 +32,17 @@ const (
 
 var errUnheard = errors.New("requests do not reach it although its keep-alives arrive, as when large packets are lost")
 
+// A streamClient is a multiplex.Client, or the http.ClientConn of http2.go.
+type streamClient interface {
+	http.RoundTripper
+	Reserve() error
+	Release()
+	Err() error
+}
+
 // A connection carries streams, and records whether both of its directions work.
 type connection struct {
-	*http.ClientConn
+	streamClient
 	opened  time.Time
 	heard   atomic.Int64 // when a byte last arrived, as a duration since opened
 	written atomic.Uint64

@@ -30,7 +30,7 @@ const (
 	// forProbe applies only without streams. Another request would take the connection between two probes, so each would need
 	// a handshake, and a server that is busy with handshakes would count as down.
 	forProbe purpose = iota + 1
-	// forArchive always applies, because a stream carries only StreamWindow per round trip.
+	// forArchive always applies, because a stream carries only multiplex.Window per round trip.
 	forArchive
 )
 

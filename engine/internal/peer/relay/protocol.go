@@ -71,7 +71,11 @@ func TakeACLsSuspected(h http.Header) bool {
 
 type (
 	acceptedKey struct{}
-	accepted    struct{ request, response http.Header }
+	accepted    struct {
+		request, response http.Header
+		caller            Caller
+		forApplication    bool
+	}
 )
 
 // Accept prepares a request from an authenticated client node for CallerOf, Retried, Secret and SetFinal. It echoes the
@@ -80,7 +84,11 @@ func Accept(w http.ResponseWriter, r *http.Request) *http.Request {
 	if padding, ok := r.Header[paddingHeader]; ok {
 		w.Header()[paddingHeader] = padding
 	}
-	return r.WithContext(context.WithValue(r.Context(), acceptedKey{}, accepted{r.Header, w.Header()}))
+	fields, _ := url.ParseQuery(r.Header.Get(callerHeader)) // an invalid field is absent
+	return r.WithContext(context.WithValue(r.Context(), acceptedKey{}, accepted{
+		request: r.Header, response: w.Header(),
+		caller: Caller{fields.Get("address"), fields.Get("certificate")}, forApplication: fields.Has("address"),
+	}))
 }
 
 func acceptedOf(ctx context.Context) accepted {
@@ -109,8 +117,8 @@ func (c Caller) encode() string {
 
 // CallerOf returns the application for which a client node relays a request, as that node reports it.
 func CallerOf(ctx context.Context) (c Caller, ok bool) {
-	fields, _ := url.ParseQuery(acceptedOf(ctx).request.Get(callerHeader)) // an invalid field is absent
-	return Caller{fields.Get("address"), fields.Get("certificate")}, fields.Has("address")
+	a := acceptedOf(ctx)
+	return a.caller, a.forApplication
 }
 
 // Retried reports whether an earlier attempt of the request may have been applied.

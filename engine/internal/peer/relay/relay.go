@@ -7,7 +7,7 @@
 // Requests move to another server when theirs becomes unresponsive, loses its leader or is no longer ready (choose.go, send.go), and one
 // dialer paces the attempts to connect (dialer.go). A write is sent again only if it has a number, by which the cluster applies it once.
 // Each client node prefers the servers in its own order, and returns to a preferred one that has recovered (spread.go).
-// A client node's requests, views and statuses share one connection, with flow control for each (transport.go, upgrade.go).
+// A client node's requests, views and statuses share one connection, with flow control for each (transport.go, package multiplex).
 // Snapshots, and short requests to a server that has no room for streams, use HTTP/1.1 (plain.go).
 //
 // A write has one of three outcomes: its result, an error that means nothing was written, or "the outcome of the write is unknown".
@@ -29,6 +29,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/multiplex"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
@@ -95,7 +96,7 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 	}
 	if headerBytes(in) > maxHeaderBytes { // the transport's error would be taken for a failure of the server
 		respond(w, http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("the headers of a relayed request may have at most %d bytes, "+
-			"including %d for each header. Send fewer headers", maxHeaderBytes, headerOverhead))
+			"including %d for each header. Send fewer headers", maxHeaderBytes, multiplex.FieldOverhead))
 		return
 	}
 	req, err := r.prepare(in)
@@ -144,7 +145,7 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 		n, err := resp.Body.Read(buf)
 		copied += n
 		// While the client does not read a long response, the stream's window fills with the rest.
-		if copied > max(req.kept, pieceBytes) && admission.Require(w, pieceBytes+StreamWindow) != nil {
+		if copied > max(req.kept, pieceBytes) && admission.Require(w, pieceBytes+multiplex.Window) != nil {
 			return
 		}
 		if n > 0 {

@@ -30,7 +30,7 @@ const (
 	lengthyWork = 4 * time.Minute
 )
 
-// hopHeaders are not relayed. HTTP/2 refuses some of them, and the last two would let http.Transport repeat a write.
+// hopHeaders are not relayed. They concern one connection, except that the last two would let http.Transport repeat a write.
 var hopHeaders = []string{
 	"Connection", "Upgrade", "Keep-Alive", "Proxy-Connection", "Te", "Trailer", "Expect", "Idempotency-Key", "X-Idempotency-Key",
 }
@@ -124,7 +124,8 @@ func (q *request) to(ctx context.Context, server string) *http.Request {
 	if q.traits.Has(routeattr.Archive) {
 		ctx = withPurpose(ctx, forArchive)
 	}
-	out := q.out.Clone(ctx)
+	out := q.out.WithContext(ctx) // all attempts share the header
+	out.URL = new(*out.URL)
 	out.URL.Host = server
 	if q.body != nil {
 		out.Body, out.ContentLength = io.NopCloser(bytes.NewReader(q.body)), int64(len(q.body))

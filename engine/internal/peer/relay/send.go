@@ -126,6 +126,7 @@ func (r *Relay) tryServers(ctx context.Context, req *request) (*http.Response, e
 		}
 		if req.write && received {
 			uncertain = true
+			req.out.Header = req.out.Header.Clone() // the transport may still read that of the last attempt
 			req.out.Header.Set(retryHeader, "1")
 		}
 		tried = append(tried, server)

@@ -56,7 +56,7 @@ var (
 	errNoStatus = errors.New("the server does not push its status")
 	errStopping = errors.New("the server is stopping")
 
-	padding = strings.Repeat("X", paddingBytes) // HTTP/2's Huffman code does not shorten this letter
+	padding = strings.Repeat("X", paddingBytes) // the Huffman code of http2.go does not shorten this letter
 )
 
 // Status is what a server tells its client nodes about itself. Unknown fields are ignored.

@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/multiplex"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/telemetry"
 )
 
@@ -24,22 +25,21 @@ const (
 	retryInterval = time.Second
 )
 
+var streamTimeouts = multiplex.Timeouts{Idle: unusedAfter, PingAfter: pingAfter, Ping: pingTimeout}
+
 var errUnusable = errors.New("the server's new connection accepts no requests")
 
 // A Transport sends a client node's requests to each server as streams on one connection. If a server has no room for that,
 // each short request has a connection to itself. It never sends a write twice, and is safe for concurrent use.
 type Transport struct {
-	ctx     context.Context // the node's lifetime
-	plain   *plainTransport
-	streams *http.Transport // only creates connections: its own pool would dial one for each request of a burst
+	ctx   context.Context // the node's lifetime
+	plain *plainTransport
 
 	mu struct {
 		sync.Mutex
 		offers map[string]*offer // by server
 	}
 }
-
-type connectionKey struct{}
 
 // An offer is one attempt to connect to a server, which all requests share, and then its result.
 type offer struct {
@@ -73,20 +73,6 @@ func (o *offer) expired() bool {
 func NewTransport(ctx context.Context, dial func(ctx context.Context, address string) (net.Conn, error)) *Transport {
 	t := &Transport{ctx: ctx, plain: newPlainTransport(dial)}
 	t.mu.offers = map[string]*offer{}
-	t.streams = &http.Transport{
-		DialContext: func(ctx context.Context, _, server string) (net.Conn, error) {
-			conn, err := upgrade(ctx, t.plain.probes, server)
-			if err != nil {
-				return nil, err
-			}
-			owner, _ := ctx.Value(connectionKey{}).(*connection) // connect has set it
-			return meteredConn{conn, owner}, nil
-		},
-		DisableCompression: true, IdleConnTimeout: unusedAfter,
-	}
-	t.streams.Protocols, t.streams.HTTP2 = streamSettings()
-	t.streams.HTTP2.SendPingTimeout = pingAfter
-	t.streams.HTTP2.PingTimeout = pingTimeout
 	return t
 }
 
@@ -114,7 +100,7 @@ func (t *Transport) RoundTrip(req *http.Request) (*http.Response, error) {
 	if carrier, ok := ctx.Value(carrierKey{}).(*Carrier); ok {
 		carrier.conn.Store(conn)
 	}
-	return conn.RoundTrip(shortenProbe(req))
+	return conn.RoundTrip(req)
 }
 
 // reserve returns a connection on which one stream is reserved.
@@ -132,7 +118,7 @@ func (t *Transport) reserve(ctx context.Context, server string) (*connection, er
 		if o.conn.Reserve() == nil {
 			return o.conn, nil
 		}
-		t.retire(server, o) // it is full or has run out of stream IDs, or its server is stopping
+		t.retire(server, o) // it is full, or its server is stopping
 	}
 	return nil, errUnusable
 }
@@ -159,22 +145,21 @@ func (t *Transport) offerTo(server string) *offer {
 func (t *Transport) connect(ctx context.Context, server string) (*connection, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	// Until the server's settings have arrived, the connection would count as full at 100 streams. They precede any response.
-	first, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+server+readyPath, nil)
+	socket, protocol, err := upgrade(ctx, t.plain.probes, server)
 	if err != nil {
 		return nil, err
 	}
 	conn := &connection{opened: time.Now()}
-	conn.ClientConn, err = t.streams.NewClientConn(context.WithValue(ctx, connectionKey{}, conn), "http", server)
+	metered := meteredConn{socket, conn}
+	if protocol == multiplex.Protocol {
+		conn.streamClient = multiplex.NewClient(metered, streamTimeouts)
+		return conn, nil
+	}
+	conn.streamClient, err = newHTTP2Client(ctx, metered, server)
 	if err != nil {
+		_ = socket.Close() // the first error is returned
 		return nil, err
 	}
-	resp, err := conn.RoundTrip(first)
-	if err != nil {
-		_ = conn.Close() // the request's error is returned
-		return nil, err
-	}
-	_ = resp.Body.Close() // only its arrival matters
 	return conn, nil
 }
 

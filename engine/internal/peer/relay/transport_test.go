@@ -7,6 +7,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -20,6 +21,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/multiplex"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 )
 
@@ -57,10 +59,16 @@ func withTransport(t *testing.T, offers int32, test func(*testing.T, *transportR
 		upgraded := peernet.NewListener(peernet.Addr("a:1"))
 		handler := rig.handler(upgraded)
 		t.Cleanup(func() { time.Sleep(time.Hour) }) // for handshakes in progress
-		for ln, s := range map[net.Listener]*http.Server{plain: {Handler: handler}, upgraded: NewStreamServer(handler)} {
-			go func() { _ = s.Serve(ln) }()
-			t.Cleanup(func() { _ = s.Close() })
-		}
+		plainServer := &http.Server{Handler: handler}
+		streamServer := multiplex.NewServer(multiplex.ServerConfig{
+			Handler: handler, ConnContext: peernet.ConnContext, IdleTimeout: time.Minute, ErrorLog: log.Default(),
+		})
+		go func() { _ = plainServer.Serve(plain) }()
+		go func() { _ = streamServer.Serve(upgraded) }()
+		t.Cleanup(func() {
+			_ = plainServer.Close()
+			_ = streamServer.Close()
+		})
 		transport := NewTransport(t.Context(), func(_ context.Context, address string) (net.Conn, error) {
 			rig.dials.Add(1)
 			time.Sleep(time.Duration(rig.handshake.Load()))
@@ -91,10 +99,10 @@ func (rig *transportRig) handler(upgraded *peernet.Listener) http.HandlerFunc {
 			rig.status.Load().ServeHTTP(w, r)
 		case r.URL.Path == StatusPath:
 			http.NotFound(w, r)
-		case !WantsStreams(r):
+		case OfferedProtocol(r) == "":
 			_, _ = io.WriteString(w, r.Proto)
 		case status == http.StatusSwitchingProtocols:
-			conn, _ := AcceptStreams(w)
+			conn, _ := AcceptStreams(w, multiplex.Protocol)
 			upgraded.Offer(conn, "web")
 		default:
 			respond(w, status, "no streams")
@@ -163,14 +171,14 @@ func TestFullServerGetsNoConnectionPerWatch(t *testing.T) {
 		rig.expect("/v1/kv/k", http.StatusOK, "HTTP/1.1", 0)
 		rig.offers.Store(http.StatusSwitchingProtocols)
 		time.Sleep(retryInterval)
-		rig.expect("/v1/kv/k?index=1", http.StatusOK, "HTTP/2.0", 0)
+		rig.expect("/v1/kv/k?index=1", http.StatusOK, multiplex.Protocol, 0)
 	})
 }
 
 func TestSnapshotsUseNoStream(t *testing.T) {
 	withTransport(t, http.StatusSwitchingProtocols, func(_ *testing.T, rig *transportRig) {
 		rig.expect("/v1/snapshot", http.StatusOK, "HTTP/1.1", 0)
-		rig.expect("/v1/kv/k", http.StatusOK, "HTTP/2.0", 0)
+		rig.expect("/v1/kv/k", http.StatusOK, multiplex.Protocol, 0)
 	})
 }
 

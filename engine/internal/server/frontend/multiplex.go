@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/multiplex"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/conntable"
@@ -41,19 +42,23 @@ func (c *multiplexedConn) Close() error {
 // withStreams returns a handler for plain that lets client nodes upgrade their connections. next serves all other requests,
 // and the streams of upgraded connections, with the timeouts of plain.
 func (f *Frontend) withStreams(plain *http.Server, next http.Handler) http.Handler {
-	s := relay.NewStreamServer(httpstream.Handler(next, plain.ReadTimeout, plain.WriteTimeout))
-	s.IdleTimeout = plain.IdleTimeout
-	s.ErrorLog = plain.ErrorLog
-	s.ConnContext = func(ctx context.Context, conn net.Conn) context.Context {
-		offered, _ := conntable.Unwrap(conn)
-		upgraded, _ := offered.(*multiplexedConn) // nothing else is offered
-		ctx = relay.WithReceived(ctx, &upgraded.received)
-		return admission.WithConn(peernet.ConnContext(ctx, conn), upgraded.account)
+	cfg := multiplex.ServerConfig{
+		Handler: httpstream.Handler(next, plain.ReadTimeout, plain.WriteTimeout), IdleTimeout: plain.IdleTimeout, ErrorLog: plain.ErrorLog,
+		ConnContext: func(ctx context.Context, conn net.Conn) context.Context {
+			offered, _ := conntable.Unwrap(conn)
+			upgraded, _ := offered.(*multiplexedConn) // nothing else is offered
+			ctx = relay.WithReceived(ctx, &upgraded.received)
+			return admission.WithConn(peernet.ConnContext(ctx, conn), upgraded.account)
+		},
 	}
-	ln := peernet.NewListener(f.mux.Addr())
-	f.serve(s, ln)
+	listeners := map[string]*peernet.Listener{}
+	for protocol, s := range map[string]webServer{multiplex.Protocol: multiplex.NewServer(cfg), relay.HTTP2Protocol: relay.NewHTTP2Server(cfg)} {
+		listeners[protocol] = peernet.NewListener(f.mux.Addr())
+		f.serve(s, listeners[protocol])
+	}
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if !relay.WantsStreams(r) {
+		protocol := relay.OfferedProtocol(r)
+		if protocol == "" {
 			next.ServeHTTP(w, r)
 			return
 		}
@@ -63,11 +68,11 @@ func (f *Frontend) withStreams(plain *http.Server, next http.Handler) http.Handl
 			account.Refuse(w, refusal)
 			return
 		}
-		conn, err := relay.AcceptStreams(w)
+		conn, err := relay.AcceptStreams(w, protocol)
 		if err != nil {
 			panic(http.ErrAbortHandler) // the connection is broken
 		}
 		release := sync.OnceFunc(func() { f.conns.Release(conn) })
-		ln.Offer(&multiplexedConn{Conn: conn, account: account, release: release}, peernet.Caller(r.Context()))
+		listeners[protocol].Offer(&multiplexedConn{Conn: conn, account: account, release: release}, peernet.Caller(r.Context()))
 	})
 }

@@ -7,6 +7,7 @@ import (
 	"context"
 	"errors"
 	"io"
+	"log"
 	"net"
 	"net/http"
 	"net/http/httptest"
@@ -22,6 +23,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/budget"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/multiplex"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/peernet"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/server/fastpath"
@@ -31,7 +33,7 @@ import (
 // A streamRig is a server and the one connection of a client node. The path of a request names its client.
 type streamRig struct {
 	peernet.Network
-	t         *testing.T
+	t         testing.TB
 	front     *Frontend
 	transport *relay.Transport
 }
@@ -41,16 +43,33 @@ func (*streamRig) Listen(address string) (net.Listener, error) {
 	return peernet.NewListener(peernet.Addr(address)), nil
 }
 
-func newStreamRig(t *testing.T, memory int64, handler http.HandlerFunc) *streamRig {
+var protocols = []string{multiplex.Protocol, relay.HTTP2Protocol}
+
+// withProtocols runs a test in virtual time for each protocol.
+func withProtocols(t *testing.T, test func(t *testing.T, protocol string)) {
+	for _, protocol := range protocols {
+		t.Run(protocol, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) { test(t, protocol) })
+		})
+	}
+}
+
+func newStreamRig(t testing.TB, protocol string, memory int64, handler http.HandlerFunc) *streamRig {
 	rig := &streamRig{t: t}
 	f := New(Options{Network: rig, Limits: admission.Limits{Memory: memory}.WithDefaults(), Logger: hclog.NewNullLogger()})
 	if err := f.ListenPeers(); err != nil {
 		t.Fatal(err)
 	}
 	identify := func(r *http.Request, _ bool) (budget.Client, bool) { return budget.Token(r.URL.Path), false }
-	s := &http.Server{ReadTimeout: time.Second, WriteTimeout: time.Minute, ConnContext: peernet.ConnContext}
+	s := &http.Server{ReadTimeout: time.Second, WriteTimeout: time.Minute, IdleTimeout: time.Hour, ConnContext: peernet.ConnContext, ErrorLog: log.Default()}
 	f.conns.Attach(s, true)
-	s.Handler = f.withStreams(s, f.admit.Handler(handler, func(string) routeattr.Set { return routeattr.Stream }, identify))
+	upgrading := f.withStreams(s, f.admit.Handler(handler, func(string) routeattr.Set { return routeattr.Stream }, identify))
+	s.Handler = http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if protocol == relay.HTTP2Protocol { // 0.6.0 sends and reads only the first offer
+			r.Header.Set("Upgrade", r.Header.Get("Upgrade"))
+		}
+		upgrading.ServeHTTP(w, r)
+	})
 	ln := peernet.NewListener(f.mux.Addr())
 	f.serve(fastpath.New(s, nil), ln)
 	near, far := net.Pipe()
@@ -68,6 +87,9 @@ func newStreamRig(t *testing.T, memory int64, handler http.HandlerFunc) *streamR
 		_ = near.Close()
 		_ = f.Drain(context.Background())
 		f.Close()
+		if _, virtual := t.(*testing.T); !virtual { // a benchmark
+			return
+		}
 		time.Sleep(time.Minute)
 		if held := f.Budget().Held(budget.Node("web")); held != (budget.Cost{}) {
 			t.Errorf("the closed connection holds %+v", held)
@@ -102,8 +124,8 @@ func respondWithSize(w http.ResponseWriter, r *http.Request) {
 // The streams hold more than the 4 MiB that net/http documents as the largest window of a connection. The test fails with
 // its default window.
 func TestUnreadStreamsBlockNoOther(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		rig := newStreamRig(t, 0, func(w http.ResponseWriter, r *http.Request) {
+	withProtocols(t, func(t *testing.T, protocol string) {
+		rig := newStreamRig(t, protocol, 0, func(w http.ResponseWriter, r *http.Request) {
 			if r.URL.Path != "/unread" {
 				_, _ = io.Copy(io.Discard, r.Body)
 			}
@@ -124,9 +146,9 @@ func TestUnreadStreamsBlockNoOther(t *testing.T) {
 
 // Without the flush in httpstream.Handler, a response whose last bytes wait is not charged.
 func TestUnreadStreamIsChargedUntilItsDeadline(t *testing.T) {
-	for _, size := range []int{relay.StreamWindow + 1, 2 * relay.StreamWindow} {
-		synctest.Test(t, func(t *testing.T) {
-			rig := newStreamRig(t, 0, respondWithSize)
+	for _, size := range []int{multiplex.Window + 1, 2 * multiplex.Window} {
+		withProtocols(t, func(t *testing.T, protocol string) {
+			rig := newStreamRig(t, protocol, 0, respondWithSize)
 			resp := rig.send(http.MethodGet, "/unread?"+strconv.Itoa(size), nil)
 			if held := rig.held("/unread"); held < int64(size) {
 				t.Errorf("a response of %d bytes is charged with %d", size, held)
@@ -141,8 +163,8 @@ func TestUnreadStreamIsChargedUntilItsDeadline(t *testing.T) {
 }
 
 func TestEvictionResetsOneStream(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		rig := newStreamRig(t, 8<<20, respondWithSize)
+	withProtocols(t, func(t *testing.T, protocol string) {
+		rig := newStreamRig(t, protocol, 8<<20, respondWithSize)
 		heavy := rig.send(http.MethodGet, "/heavy?1500000", nil)
 		light := rig.send(http.MethodGet, "/light?600000", nil)
 		time.Sleep(2 * httpstream.ResetTimeout)
@@ -157,8 +179,8 @@ func TestEvictionResetsOneStream(t *testing.T) {
 
 // A long restore relies on deadlines that pass without an effect.
 func TestStreamDeadlines(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		rig := newStreamRig(t, 0, func(w http.ResponseWriter, r *http.Request) {
+	withProtocols(t, func(t *testing.T, protocol string) {
+		rig := newStreamRig(t, protocol, 0, func(w http.ResponseWriter, r *http.Request) {
 			if r.Method != http.MethodPut {
 				return
 			}
@@ -166,13 +188,13 @@ func TestStreamDeadlines(t *testing.T) {
 			conn := http.NewResponseController(w)
 			_ = conn.SetReadDeadline(time.Now().Add(time.Second))
 			_ = conn.SetWriteDeadline(time.Now().Add(time.Minute))
-			if n, err := io.Copy(io.Discard, r.Body); n != 2*relay.StreamWindow || !errors.Is(err, os.ErrDeadlineExceeded) {
+			if n, err := io.Copy(io.Discard, r.Body); n != 2*multiplex.Window || !errors.Is(err, os.ErrDeadlineExceeded) {
 				t.Errorf("%d bytes were read: %v", n, err)
 			}
 			_, _ = io.WriteString(w, "late")
 		})
 		body, sender := io.Pipe()
-		go func() { _, _ = sender.Write(make([]byte, 2*relay.StreamWindow)) }()
+		go func() { _, _ = sender.Write(make([]byte, 2*multiplex.Window)) }()
 		resp := rig.send(http.MethodPut, "/slow", body)
 		defer resp.Body.Close()
 		if text, err := io.ReadAll(resp.Body); string(text) != "late" || resp.ContentLength != 4 || err != nil {
@@ -183,17 +205,46 @@ func TestStreamDeadlines(t *testing.T) {
 
 // The test fails if the offer is served as a probe, which is how a server without streams responds.
 func TestOfferWithoutRoomIsRefused(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		rig := newStreamRig(t, 0, respondWithSize)
+	withProtocols(t, func(t *testing.T, protocol string) {
+		rig := newStreamRig(t, protocol, 0, respondWithSize)
 		conn := &admission.Conn{Controller: rig.front.admit}
 		conn.Admit(&budget.Refusal{Limit: admission.MaxConns}, rig.front.admit.NewSpareConns(1))
 		ctx := admission.WithConn(t.Context(), conn)
 		offer := httptest.NewRequestWithContext(ctx, http.MethodGet, "/_status/ready", nil)
-		offer.Header.Set("Upgrade", "holdfast-streams/1")
+		offer.Header.Set("Upgrade", protocol)
 		w := httptest.NewRecorder()
 		rig.front.withStreams(new(http.Server), http.HandlerFunc(respondWithSize)).ServeHTTP(w, offer)
 		if n := rig.front.Budget().Usage(0).Refusals; w.Code != http.StatusTooManyRequests || n != 1 {
 			t.Errorf("status %d, and %d refusals were recorded", w.Code, n)
 		}
 	})
+}
+
+func TestUpgradeSelectsTheProtocol(t *testing.T) {
+	withProtocols(t, func(t *testing.T, protocol string) {
+		resp := newStreamRig(t, protocol, 0, respondWithSize).send(http.MethodGet, "/", nil)
+		defer resp.Body.Close()
+		if (resp.Proto == multiplex.Protocol) != (protocol == multiplex.Protocol) {
+			t.Errorf("the response has the protocol %s", resp.Proto)
+		}
+	})
+}
+
+// BenchmarkStream measures both ends of a connection in memory. With -cpu 1, the time is their CPU time.
+func BenchmarkStream(b *testing.B) {
+	for _, size := range []string{"100", "500000"} {
+		for _, protocol := range protocols {
+			b.Run(size+"/"+protocol, func(b *testing.B) {
+				rig := newStreamRig(b, protocol, 0, respondWithSize)
+				b.ReportAllocs()
+				for b.Loop() {
+					resp := rig.send(http.MethodGet, "/v1/kv/k?"+size, nil)
+					if _, err := io.Copy(io.Discard, resp.Body); err != nil {
+						b.Fatal(err)
+					}
+					_ = resp.Body.Close()
+				}
+			})
+		}
+	}
 }

@@ -16,7 +16,7 @@ import (
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/multiplex"
 )
 
 const (
@@ -30,7 +30,7 @@ const (
 var longAgo = time.Unix(1, 0)
 
 // A stream is the http.ResponseWriter of a request on a multiplexed connection. Handlers and package admission can treat it
-// as a connection of its own, which net/http's HTTP/2 does not allow:
+// as a connection of its own, which a bare stream does not allow:
 //
 //   - "Connection: close" and an eviction affect no other request.
 //   - A deadline fails only a read or write that is in progress, and can be extended after it has passed.
@@ -62,12 +62,12 @@ func Handler(next http.Handler, readTimeout, writeTimeout time.Duration) http.Ha
 		now := time.Now()
 		s.readBy.Store(new(now.Add(readTimeout)))
 		s.writeBy.Store(new(now.Add(writeTimeout)))
-		account := s.shared.Stream(r, relay.StreamWindow, s.reset)
+		account := s.shared.Stream(r, multiplex.Window, s.reset)
 		defer account.Release()
 		r = r.WithContext(admission.WithConn(ctx, account))
 		r.Body = streamBody{r.Body, s}
 
-		next.ServeHTTP(s, relay.AcceptProbe(r))
+		next.ServeHTTP(s, r)
 
 		if !s.started && r.Method != http.MethodHead && w.Header().Get("Content-Length") == "" {
 			w.Header().Set("Content-Length", strconv.Itoa(len(s.short)))
@@ -89,7 +89,7 @@ func (s *stream) interrupt(setDeadline func(*http.ResponseController, time.Time)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.mu.finished {
-		_ = setDeadline(http.NewResponseController(s.w), longAgo) // always nil for HTTP/2
+		_ = setDeadline(http.NewResponseController(s.w), longAgo) // always nil for a stream
 	}
 }
 
@@ -129,7 +129,7 @@ func (s *stream) send(p []byte, flush bool) (int, error) {
 	if !s.started {
 		s.started = true
 		s.w.Header().Del("Connection")
-		s.w.Header()["Date"] = nil // the client node adds it, and each value would stay in the table of compressed headers
+		s.w.Header()["Date"] = nil // the client node adds it
 		s.w.WriteHeader(cmp.Or(s.status, http.StatusOK))
 		_, _ = s.w.Write(s.short) // it fits the buffer, and is dropped if the status allows no body
 		s.short = nil

@@ -14,7 +14,7 @@ import (
 // the response has the updates.
 const StreamPath = "/_link/views"
 
-// Open is Dial for a server that shares an HTTP/2 connection between views and other requests. Canceling ctx closes the stream.
+// Open is Dial for a server that shares one connection between views and other requests. Canceling ctx closes the stream.
 func Open(ctx context.Context, via http.RoundTripper, server string) (_ io.ReadWriteCloser, err error) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
