@@ -2,7 +2,7 @@
 # Installs the Debian packages whose commands are missing, if it runs as root. Each argument selects a set:
 #
 #   disks       the tools for real disks; without root, the local platform uses directories
-#   browser     Chromium (330 MB), for the console tests, which are skipped without it
+#   browser     Chromium (330 MB) and NSS's tools, for the console tests, which are skipped without them
 #   tests       software that only tests need: OpenSSH's server, systemd's tools, rpm, GnuPG and Patroni
 #   patroni     Patroni and PostgreSQL
 #   redirect    nft and nsenter, for the machines that move from Consul
@@ -27,6 +27,7 @@ for set in "$@"; do
   case $set in
     browser)
       need chromium chromium
+      need pk12util libnss3-tools
       ;;
     race)
       need gcc gcc

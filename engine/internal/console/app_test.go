@@ -91,16 +91,16 @@ func (s *site) call(method, path, body string) string {
 	return text
 }
 
-// balancer returns the URL of a proxy that sends each request to the next server.
-func (s *site) balancer() string {
+// balancer returns a proxy that sends each request to the next server.
+func (s *site) balancer() http.Handler {
 	var turn atomic.Int64
 	var addresses []string
 	for _, name := range s.Names() {
 		addresses = append(addresses, s.Node(name).HTTPAddr())
 	}
-	return serve(s.t, &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
+	return &httputil.ReverseProxy{Rewrite: func(r *httputil.ProxyRequest) {
 		r.Out.URL.Scheme, r.Out.URL.Host = "http", addresses[int(turn.Add(1))%len(addresses)]
-	}})
+	}}
 }
 
 func quote(text string) string {
@@ -117,6 +117,12 @@ func (p *tab) shows(text string) {
 		}
 		return nil
 	})
+}
+
+// lacks waits until the page does not have the text.
+func (p *tab) lacks(text string) {
+	p.t.Helper()
+	p.until(`!document.body.innerText.includes(` + quote(text) + `)`)
 }
 
 // focus presses Tab until the control with the given label has the focus.
@@ -149,8 +155,13 @@ func (p *tab) enter(label, text string) {
 
 func (p *tab) logIn() {
 	p.t.Helper()
+	p.logInWith(rootToken)
+}
+
+func (p *tab) logInWith(token string) {
+	p.t.Helper()
 	p.press("Log in")
-	p.enter("SecretID of an ACL token", rootToken+kb.Enter)
+	p.enter("SecretID of an ACL token", token+kb.Enter)
 	p.until(`document.getElementById("account").textContent === "Token"`)
 }
 
@@ -172,7 +183,7 @@ func TestBrowserApp(t *testing.T) {
 	const key, flags = "app/../" + markup + "?#%", "?flags=18446744073709551615"
 	path := "/v1/kv/" + url.PathEscape(key)
 
-	for i, base := range []string{s.balancer(), s.client} {
+	for i, base := range []string{serve(t, s.balancer()), s.client} {
 		look := looks[3*i] // a light desktop and a dark phone
 		t.Run(look.name, func(t *testing.T) {
 			s.call("PUT", path+flags, "one\r\n"+markup)
@@ -205,7 +216,7 @@ func TestBrowserApp(t *testing.T) {
 			p.shows("lag " + markup)
 			inspect("service")
 			p.press("Sessions")
-			p.shows("jobs/leader")
+			p.shows("jobs/leader\nsince 2")
 			inspect("sessions")
 			p.press("ACLs")
 			p.shows("global-management")
@@ -255,6 +266,13 @@ func TestBrowserApp(t *testing.T) {
 		})
 	}
 
+	t.Run("messages", func(t *testing.T) { testMessages(ctx, t, s) })
+	t.Run("drafts", func(t *testing.T) { testDrafts(ctx, t, s) })
+	t.Run("hidden data", func(t *testing.T) { testHiddenData(ctx, t, s, session.ID) })
+	t.Run("tokens", func(t *testing.T) { testTokens(ctx, t, s) })
+	t.Run("filters", func(t *testing.T) { testFilters(ctx, t, s) })
+	t.Run("mistakes", func(t *testing.T) { testMistakes(ctx, t, s) })
+
 	t.Run("another origin", func(t *testing.T) {
 		other := serve(t, http.HandlerFunc(func(w http.ResponseWriter, _ *http.Request) {
 			_, _ = io.WriteString(w, "<!doctype html><title>other</title>")
@@ -301,6 +319,7 @@ func TestBrowserApp(t *testing.T) {
 		p.shows("Node " + first + ": the node could not be observed")
 		t.Logf("the killed voter shows after %v", time.Since(start).Round(100*time.Millisecond))
 		p.shows("loses its quorum if one more voter fails")
+		p.shows("If its engine has stopped, start it, and read its log.")
 		p.keep("app-degraded")
 		s.Kill(s.Leader("default"))
 		p.until(`document.title === "test: unavailable · Holdfast"`)
@@ -311,6 +330,8 @@ func TestBrowserApp(t *testing.T) {
 		p.press("leader")
 		p.until(`document.querySelector("textarea")?.value === "db-1" && document.title.startsWith("Outdated")`)
 		p.keep("app-stale")
+		s.Start(first)
+		p.lacks("Stale data")
 	})
 }
 

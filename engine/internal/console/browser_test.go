@@ -44,6 +44,12 @@ const patience = 60 * time.Second
 // browser starts a headless Chromium that lives as long as the test.
 func browser(t *testing.T) context.Context {
 	t.Helper()
+	return browserWith(t, func(string) {})
+}
+
+// browserWith lets prepare fill the browser's home directory, whose subdirectory "profile" has the user's data.
+func browserWith(t *testing.T, prepare func(home string)) context.Context {
+	t.Helper()
 	if testing.Short() {
 		t.Skip("-short: no browser is started")
 	}
@@ -57,6 +63,7 @@ func browser(t *testing.T) context.Context {
 		t.Skip("requires Chromium on PATH: scripts/deps.sh browser installs it")
 	}
 	home := t.TempDir()
+	prepare(home)
 	opts := append(slices.Clone(chromedp.DefaultExecAllocatorOptions[:]), chromedp.ExecPath(path),
 		chromedp.Flag("hide-scrollbars", false), chromedp.Flag("lang", "en-GB"), chromedp.UserDataDir(filepath.Join(home, "profile")),
 		// Keep Chromium's files in the test's temporary directory.
@@ -111,12 +118,17 @@ func open(t *testing.T, parent context.Context, url string, width, height int64,
 	send(p, network.Enable, network.EnableParams{})
 	send(p, cdplog.Enable, cdp.Empty{})
 	send(p, runtime.Enable, cdp.Empty{})
-	send(p, emulation.SetDeviceMetricsOverride, emulation.SetDeviceMetricsOverrideParams{
-		Width: width, Height: height, DeviceScaleFactor: 1, Mobile: width < 600})
+	p.resize(width, height)
 	send(p, emulation.SetEmulatedMedia, emulation.SetEmulatedMediaParams{
 		Features: []*emulation.MediaFeature{{Name: "prefers-color-scheme", Value: scheme}}})
 	run(p, chromedp.Navigate(url))
 	return p
+}
+
+func (p *tab) resize(width, height int64) {
+	p.t.Helper()
+	send(p, emulation.SetDeviceMetricsOverride, emulation.SetDeviceMetricsOverrideParams{
+		Width: width, Height: height, DeviceScaleFactor: 1, Mobile: width < 600})
 }
 
 // run runs an action in the tab.

@@ -74,6 +74,7 @@ func TestBrowserHistory(t *testing.T) {
 	inspect("diff")
 	p.press("Restore 2 keys")
 	p.shows("Restored 2 keys, and skipped 1")
+	p.lacks("2 to create")
 	if got := s.call("GET", path+"?raw&literal", ""); got != "same\nsecond "+markup {
 		t.Errorf("the restored value is %q", got)
 	}
@@ -89,7 +90,7 @@ func TestBrowserHistory(t *testing.T) {
 	compare(strings.NewReplacer("T", " ", "Z", " UTC").Replace(before))
 	p.shows("discard all later writes: 0 to create, 0 to change, 2 to delete")
 	s.call("PUT", "/v1/kv/app/other", "newer")
-	p.press("Restore 2 keys")
+	p.press("Delete 2 keys")
 	p.shows(`"app/other" has changed since the diff`)
 
 	p.press("History")

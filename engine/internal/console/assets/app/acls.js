@@ -49,26 +49,41 @@
     };
   };
 
-  views.login = () => {
-    const secret = h("input", { type: "password", required: true, autocomplete: "off", pattern: "\\s*[!-~]+\\s*" }), message = h("div", { id: "message", role: "alert" });
-    async function logIn(event) {
+  function loginForm() {
+    const secret = h("input", { type: "password", required: true, autocomplete: "off", pattern: "\\s*[!-~]+\\s*" }), message = new Message(secret);
+    function logIn(event) {
       event.preventDefault();
       const token = secret.value.trim();
-      try {
-        const { value: self } = await read("/v1/acl/token/self", {}, { token });
-        account.logIn(token, self.Description || self.AccessorID);
+      message.run("Checking the token…", async () => {
+        await read(selfPath, {}, { token });
+        account.logIn(token);
         location.hash = previousRoute;
-      } catch (error) {
-        patch(message, h("div", { class: "card message bad" }, explain(error)));
-      }
+      });
     }
-    const logOut = () => { account.logOut(); navigate(); };
     return {
       section: "login", title: "Log in", refresh() {},
-      element: account.token
-        ? h("div", null, h("h1", null, "Token"), h("p", { class: "verdict" }, `You are logged in as ${account.name}.`), h("button", { type: "button", onclick: logOut }, "Log out"))
-        : h("div", null, h("h1", null, "Log in"), h("form", { class: "toolbar", onsubmit: logIn }, field("SecretID of an ACL token", secret), h("button", null, "Log in")),
-          h("p", { class: "hint" }, "The token is kept in this tab until you log out or close it."), message),
+      element: h("div", null, h("h1", null, "Log in"), h("form", { class: "toolbar", onsubmit: logIn }, field("SecretID of an ACL token", secret), h("button", null, "Log in")),
+        h("p", { class: "hint" }, "The token is kept in this tab until you log out or close it."), message.element),
     };
-  };
+  }
+
+  function currentToken() {
+    const who = h("p", { class: "verdict" }, loading());
+    const logOut = () => { account.logOut(); navigate(); };
+    const view = {
+      section: "login", title: "Token", every: 3000,
+      element: h("div", null, h("h1", null, "Token"), who, h("button", { type: "button", onclick: logOut }, "Log out")),
+      async refresh() {
+        try {
+          const { value: self } = await read(selfPath);
+          patch(who, `You are logged in as ${self.Description || self.AccessorID}.`);
+        } finally {
+          if (!account.token && view === currentView) navigate(); // the token was rejected
+        }
+      },
+    };
+    return view;
+  }
+
+  views.login = () => account.token ? currentToken() : loginForm();
 })();

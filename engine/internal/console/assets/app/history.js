@@ -12,7 +12,7 @@
   // diff shows the lines that the server has compared. It sends none for binary, empty or equal values.
   function diff(from, to, lines) {
     const tags = { "-": "del", "+": "ins" };
-    const show = (line) => /^[-+ ]/.test(line) ? h(tags[line[0]] ?? "span", null, `${line[0]} ${line.slice(1)}`) : h("span", null, line);
+    const show = (line) => /^[-+ ]/.test(line) ? h(tags[line[0]] ?? "span", null, `${line[0]} ${line.slice(1).replaceAll("\r", "\\r")}`) : h("span", null, line);
     const both = (describe) => [from && `-(${describe(from)})`, to && `+(${describe(to)})`].filter(Boolean);
     const size = (v) => bytes(atob(v.Value ?? "").length);
     const text = lines?.split("\n") ?? (from?.Value === to?.Value ? [" (the same value)"] : both(size));
@@ -37,7 +37,7 @@
     // In a prefix's history, a row restores only what it has changed.
     const target = (r) => scope.recurse && r.Key.length >= scope.key.length ? { ...scope, key: r.Key, recurse: sweeps(r) ? "true" : null } : scope;
     const change = (r) => {
-      if (scope.recurse) return sweeps(r) ? [mono(r.Key || "all keys"), note(r.Removed < 0 ? "too large for the history" : plural(r.Removed ?? 0, "key"))] : link(r.Key, "history", target(r));
+      if (scope.recurse) return sweeps(r) ? [mono(r.Key || "all keys"), note(r.Removed < 0 ? "too large for the history" : plural(r.Removed ?? 0, "key"))] : link(keyName(r.Key), "history", target(r));
       return r.After || r.Before && (deletes(r) || sweeps(r)) ? diff(r.Before, r.After, r.Lines) : "The value is no longer in the history.";
     };
     const token = (r) => r.Accessor ? link(r.Accessor, "history", { ...same, accessor: r.Accessor }) : mono("no token");
@@ -47,7 +47,7 @@
       By: by, Change: change,
     };
     const runColumns = {
-      Start: (r) => instant(r.Start), Run: (r) => [r.Summary, caveats(r).map((text) => note(text))], By: by,
+      Start: (r) => time(r.Start), Run: (r) => [r.Summary, caveats(r).map((text) => note(text))], By: by,
       Undo: (r) => [r.Undo ? undoLink("Undo this run", r.Undo) : "All its keys have changed since.",
         note(r.Selected?.Undo && undoLink(`Undo only ${r.Selected.Summary}`, r.Selected.Undo))],
     };
@@ -82,6 +82,12 @@
   };
 
   const total = (counts) => counts.Created + counts.Changed + counts.Deleted;
+  // edits words the numbers of a plan or a result, with the verbs for writing and for deleting keys.
+  function edits(counts, restore, remove) {
+    const written = counts.Created + counts.Changed;
+    if (counts.Deleted === 0) return `${restore} ${plural(written, "key")}`;
+    return written === 0 ? `${capitalize(remove)} ${plural(counts.Deleted, "key")}` : `${restore} ${plural(written, "key")} and ${remove} ${count(counts.Deleted)}`;
+  }
   const outcome = (d) => (d.Current ? (d.Restored ? "changed" : "deleted") : "created") + (d.Current?.Locked ? ", but is locked" : d.Restored?.Locked ? ", without its lock" : "");
   const reasons = { "written-since": "It was written since.", session: "It belongs or belonged to a session.", uncertain: "Its history is incomplete." };
 
@@ -92,58 +98,56 @@
       Unrecorded > 0 && h("p", { class: "card message warn" }, `The undo may be incomplete, because the history has ${plural(Unrecorded, "gap")}`,
         gaps.length > 0 && `, such as ${gaps.join(", ")}`, ". holdfast kv undo -from-backup takes such keys from a backup, and needs -prefix or -key for a range."),
       Unchanged > 0 && h("p", null, `Already as before the change: ${plural(Unchanged, "key")}.`),
-      shown.length > 0 && table({ "Skipped key": (s) => mono(s.Key), Why: (s) => reasons[s.Reason] ?? s.Reason }, shown),
+      shown.length > 0 && table({ "Skipped key": (s) => mono(keyName(s.Key)), Why: (s) => reasons[s.Reason] ?? s.Reason }, shown),
       Skipped > shown.length && h("p", { class: "hint" }, `${plural(Skipped - shown.length, "more key")} skipped.`),
     ]);
   }
 
   // planView shows the diff of a restore or an undo, and applies it. The server decides and reports everything.
   function planView(scope, { verb, title, goal, query, confirmation }) {
-    const body = h("div"), omitted = h("div"), message = h("div", { id: "message", role: "alert" });
+    const offer = h("div", null, loading()), omitted = h("div"), differences = h("div"), message = new Message();
     const send = (method, more) => call(method, kvPath(scope.key, "kv-" + verb), { query: { recurse: scope.recurse, partition: scope.partition, ...more }, timeout: 300000 }).then(decoded);
-    const say = (tone, ...children) => {
-      const box = h("div", { class: "card message " + tone, tabindex: -1 }, children);
-      message.replaceChildren(box);
-      box.focus();
-    };
 
     function wayBack(plan, done) {
       if (done.Final || plan.Final && !done.Change) return "The history cannot undo this.";
       return done.Change ? link(`Undo this ${verb}`, "undo", { change: done.Change, partition: scope.partition }) : link("Restore to before this", "restore", { ...scope, at: done.UndoAt });
     }
 
-    async function apply(plan, button) {
-      button.disabled = true;
-      try {
+    // apply removes the plan, which is outdated whatever the outcome.
+    function apply(plan) {
+      const advise = (error) => [!isRefusal(error) && " The keys may have been changed.",
+        h("div", { class: "actions" }, h("button", { type: "button", onclick: navigate }, "Show a new diff"))];
+      for (const part of [offer, omitted, differences]) part.replaceChildren();
+      message.run(`Applying the ${verb}…`, async () => {
         const { value } = await send("PUT", confirmation(plan));
         omitted.replaceChildren(...omissions(value.Omitted));
-        say("ok", `Restored ${plural(total(value), "key")}`, value.Omitted?.Skipped > 0 && `, and skipped ${count(value.Omitted.Skipped)}`, ". ", total(value) > 0 && wayBack(plan, value));
-      } catch (error) {
-        const refused = error instanceof APIError && (error.status < 500 || error.status === 507);
-        say("bad", explain(error), refused ? "" : " The keys may have been restored.", " Reload the page for a new diff.");
-      }
+        message.say("ok", edits(value, "Restored", "deleted"), value.Omitted?.Skipped > 0 && `, and skipped ${count(value.Omitted.Skipped)}`, ". ", total(value) > 0 && wayBack(plan, value));
+      }, advise);
+      message.focus();
     }
 
     function show(plan) {
       const shown = [...plan.Differences.filter((d) => d.Current), ...plan.LaterLosses ?? [], ...plan.Differences.filter((d) => !d.Current)];
       const n = total(plan), more = n - shown.length;
-      const button = h("button", { type: "button", disabled: plan.Locked > 0, onclick: () => apply(plan, button) }, `Restore ${plural(n, "key")}`);
+      const button = h("button", { type: "button", disabled: plan.Locked > 0, onclick: () => apply(plan) }, edits(plan, "Restore", "delete"));
       omitted.replaceChildren(...omissions(plan.Omitted));
-      body.replaceChildren(...present([
+      offer.replaceChildren(...present([
         h("p", null, `${goal(plan)}: ${count(plan.Created)} to create, ${count(plan.Changed)} to change, ${count(plan.Deleted)} to delete.`,
           plan.Locked > 0 && ` A session holds ${plural(plan.Locked, "affected key")}. End it first, or omit its keys with holdfast kv restore -except-key.`,
           plan.WereLocked > 0 && " Locks are not restored.",
           plan.Final && ` This ${verb} is too large for the history to undo. To keep a way back, first save a snapshot.`),
         partOf(plan.Run), ...caveats(plan.Run).map((text) => h("p", { class: "hint" }, text)),
-        n > 0 && h("div", { class: "actions" }, button), message, omitted,
-        table({ Key: (d) => mono(d.Key), "Will be": outcome, Change: (d) => diff(d.Current, d.Restored, d.Lines) }, shown, "No key would change."),
-        more > 0 && h("p", { class: "hint" }, `${plural(more, "more key")} will be restored too. holdfast kv ${verb} -dry-run -json lists all.`),
+        n > 0 && h("div", { class: "actions" }, button),
+      ]));
+      differences.replaceChildren(...present([
+        table({ Key: (d) => mono(keyName(d.Key)), "Will be": outcome, Change: (d) => diff(d.Current, d.Restored, d.Lines) }, shown, "No key would change."),
+        more > 0 && h("p", { class: "hint" }, `${plural(more, "more key")} will change too. holdfast kv ${verb} -dry-run -json lists all.`),
       ]));
     }
 
     return {
       section: "keys", title,
-      element: h("div", null, h("h1", null, title), h("p", null, back(scope), " · ", link("History", "history", scope)), body),
+      element: h("div", null, h("h1", null, title), h("p", null, back(scope), " · ", link("History", "history", scope)), offer, message.element, omitted, differences),
       refresh: async () => show((await send("GET", { ...query, lines: "" })).value),
     };
   }

@@ -202,7 +202,7 @@
   }, n.partitions, "This node has no partitions.");
 
   views.node = ({ node }) => {
-    const head = h("header", { class: "title" }), verdict = h("p", { class: "verdict", role: "status" }, "Contacting the server…");
+    const head = h("header", { class: "title" }), verdict = h("p", { class: "verdict", role: "status" }, loading("Contacting the server…"));
     const glance = h("div"), shaded = h("p", { class: "hint" }), details = h("div"), charts = new Charts(() => update(view));
     let boot = null; // identifies the process whose samples the charts have
     let request = 0; // the number of the newest request; responses to older ones are dropped
@@ -215,10 +215,12 @@
       },
       async refresh() {
         const mine = ++request;
-        const { value: data } = await read("/ui/data", { ...charts.query(), node }, { token: null, timeout: 3000 });
+        const { value: data } = await read("/ui/data", { ...charts.query(), node }, { timeout: 3000 });
         if (mine !== request) return;
         const n = data.node;
         node = n.name; // a load balancer may send the next request to another server
+        const servers = n.partitions[0]?.servers ?? [];
+        lastStatus ??= { observer: n.name, servers: servers.map((s) => ({ name: s.Node, address: s.Address })) };
         const restarted = data.boot !== (boot ?? data.boot);
         boot = data.boot;
         if (restarted) charts.reset(); // the next request fetches the new history from its start

@@ -7,21 +7,22 @@
 (() => {
   const stale = { stale: "" };
 
-  views.nodes = ({ find = "" }) => {
+  views.nodes = ({ find }) => {
     const list = new List("node", {
       Node: (n) => nodeLink(n.Node), Address: (n) => address(n.Address),
-      Health: (n) => n.status === "passing" ? dot("ok", "passing") : statusCounts(n), Meta: (n) => pairs(n.Meta).map(note),
-    }, (n) => [n.Node, n.Address, n.status, ...pairs(n.Meta)].join(" "));
-    list.filter.value = find;
+      Health: (n) => [n.status === "passing" ? dot("ok", "passing") : statusCounts(n), note(n.hidesChecks && "Hidden checks do not count.")],
+      Meta: (n) => pairs(n.Meta).map(note),
+    }, (n) => [n.Node, n.Address, n.status].join(" "), { metadata: (n) => pairs(n.Meta), find });
     return {
       section: "nodes", title: "Nodes", every: 10000, element: h("div", null, h("h1", null, "Nodes"), list.element),
       async refresh() { // the passing checks of a large cluster are too many to load
         const all = await Promise.all(["catalog/nodes", "health/state/critical", "health/state/warning"].map((path) => read("/v1/" + path, stale)));
         const [nodes, critical, warning] = all.map((result) => result.value);
+        const hidesChecks = all.slice(1).some((result) => result.filtered);
         const failing = Map.groupBy([...critical, ...warning], (c) => c.Node.toLowerCase());
         const withStatus = (node) => {
           const checks = failing.get(node.Node.toLowerCase()) ?? [], number = (status) => checks.filter((c) => c.Status === status).length;
-          return { ...node, status: worst(checks), critical: number("critical"), warning: number("warning") };
+          return { ...node, status: worst(checks), critical: number("critical"), warning: number("warning"), hidesChecks };
         };
         list.show(nodes.map(withStatus).sort(byStatus), all.some((result) => result.filtered));
         return all.some((result) => result.stale);
@@ -59,7 +60,7 @@
     const services = new List("instance", {
       Instance: (s) => instanceLink(name, s.ID), Service: (s) => link(s.Service, "service", { name: s.Service }),
       Address: (s) => address(s.address), Health: (s) => health(s.checks), "Tags, meta": labels,
-    }, (s) => [s.ID, s.Service, s.address, s.status, ...(s.Tags ?? []), ...pairs(s.Meta)].join(" "));
+    }, (s) => [s.ID, s.Service, s.address, s.status, ...(s.Tags ?? [])].join(" "), { metadata: (s) => pairs(s.Meta) });
     const body = h("div", { hidden: true }, section("Checks", checks.element), section("Services", services.element), meta);
     return {
       section: "nodes", title: name, every: 3000, element: h("div", null, h("h1", null, link("Nodes", "nodes"), " / ", name), head, body),

@@ -22,7 +22,7 @@
     return h("dl", { class: "tiles" },
       tile("Failure tolerance", count(tolerance), `${voters.filter((s) => !s.error).length} of ${plural(voters.length, "voter")} responding`, tolerance > 0 ? "" : "warn"),
       tile("Leader", [...new Set(leaders.map((name) => name || "none"))].join(", ") || "none", plural(leaders.length, "partition"), leaders.includes("") ? "bad" : ""),
-      tile("Data", data ? bytes(data.bytes) : "unknown", data?.quota_bytes ? `${Math.round(100 * share(data))} % of the ${bytes(data.quota_bytes)} quota` : "no quota", has("data_quota") ? "warn" : ""),
+      tile("Data", data ? bytes(data.bytes) : "unknown", data?.quota_bytes ? `${Math.round(100 * share(data))} % of the ${bytes(data.quota_bytes)} quota` : data && "no quota", has("data_quota") ? "warn" : ""),
       tile("Last backup", b?.last ? ago(b.last.at, c.at) : "none", b ? `every ${b.interval}, ${count(b.count)} kept` : "no schedule", has("backup") ? "warn" : ""));
   }
 
@@ -43,7 +43,7 @@
   }
 
   views[""] = () => {
-    const head = h("header", { class: "title" }), verdict = h("p", { class: "verdict", role: "status" }, "Contacting the servers…"), glance = h("div"), problems = h("ul", { class: "findings" });
+    const head = h("header", { class: "title" }), verdict = h("p", { class: "verdict", role: "status" }, loading("Contacting the servers…")), glance = h("div"), problems = h("ul", { class: "findings" });
     const serverTable = h("div"), history = h("div"), source = h("p", { class: "hint" });
     const clients = new List("client node", {
       Node: (m) => [nodeLink(m.Name), note(address(m.Addr))], Status: (m) => dot(...(memberStates[m.Status] ?? ["", "unknown"])), Version: (m) => (m.Tags.build ?? "").replace(/.*:holdfast-/, ""),
@@ -56,7 +56,7 @@
         read("/v1/agent/members").then( // separately: the health must show even if the token cannot be checked
           ({ value, filtered }) => clients.show(value.filter((m) => m.Tags?.role === "node"), filtered),
           (error) => patch(clients.status, explain(error)));
-        const { value: c } = await read("/_status/cluster", {}, { token: null, timeout: 4000 });
+        const c = await readCluster();
         const tone = statusTones[c.health.status], word = c.health.status.replace("_", " ");
         Object.assign(view, { title: `${c.name}: ${word}`, tone });
         patch(head, h("h1", null, c.name), h("span", { class: "badge " + tone }, word));

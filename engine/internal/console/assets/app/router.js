@@ -7,6 +7,8 @@
 let currentView = null;
 let previousRoute = "#/"; // where a login returns to
 
+const retryDelay = 3000; // ms
+
 // A bookmark of another datacenter leads here; see bookmarks.go.
 views.elsewhere = ({ place, local, page = "" }) => ({
   title: "Another datacenter", refresh() {},
@@ -22,17 +24,18 @@ function navigate() {
   const view = currentView = views[Object.hasOwn(views, name) ? name : ""](Object.fromEntries(new URLSearchParams(search)));
   if (name !== "login") previousRoute = location.hash || "#/";
   for (const a of document.querySelectorAll("nav a")) a.setAttribute("aria-current", a.dataset.section === view.section ? "page" : "false");
-  byId("account").textContent = account.token ? "Token" : "Log in";
   byId("main").replaceChildren(view.element);
   if (!first) byId("main").focus();
   report(view, null);
   poll(view);
+  if (!lastStatus && view.section !== "overview") readCluster().catch(() => {}); // the view reports a node that does not respond
 }
 
+// poll also repeats a view without an interval while its banner may become untrue.
 async function poll(view) {
   if (view !== currentView) return;
   await update(view);
-  if (view.every) setTimeout(poll, view.every, view);
+  if (view.every || view.troubled) setTimeout(poll, view.every ?? retryDelay, view);
 }
 
 async function update(view) {
@@ -43,7 +46,17 @@ async function update(view) {
   } catch (error) {
     failure = error;
   }
+  view.troubled = failure ? !isRefusal(failure) : view.leaderless;
   if (view === currentView) report(view, failure);
+}
+
+// showAccount shows what outlives a view: the login, and the drafts of other keys.
+function showAccount(view) {
+  const unsaved = drafts.besides(view.edits).map(({ key, partition }, i) => [i > 0 && ", ", link(keyName(key), "key", { key, partition })]);
+  patch(byId("account"), account.token ? "Token" : "Log in");
+  patch(byId("notices"),
+    account.rejected && h("p", { class: "card message warn" }, "You were logged out, because your token does not exist or has expired."),
+    unsaved.length > 0 && h("p", { class: "card message warn" }, "Not saved yet: ", unsaved));
 }
 
 // report shows whether the view is current. A stale view must not look healthy.
@@ -54,6 +67,8 @@ function report(view, error) {
   patch(banner, leaderless && "Stale data: no leader is reachable, so this is one server's copy, which may lack recent writes. Changes cannot be saved until there is a leader.",
     error && explain(error), stale && ` The page shows the state at ${view.updated.toLocaleTimeString()}.`);
   document.body.classList.toggle("stale", stale);
+  document.body.classList.toggle("failed", Boolean(error));
+  showAccount(view);
   document.title = `${stale || leaderless ? "Outdated: " : ""}${view.title} · Holdfast`;
   const icon = byId("icon"), href = icon.dataset[stale || leaderless ? "bad" : view.tone ?? "ok"];
   if (icon.getAttribute("href") !== href) icon.setAttribute("href", href);

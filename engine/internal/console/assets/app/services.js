@@ -5,10 +5,9 @@
 "use strict";
 
 (() => {
-  views.services = ({ find = "" }) => {
+  views.services = ({ find }) => {
     const list = new List("service", { Service: (s) => link(s.name, "service", { name: s.name }), Instances: statusCounts, Tags: (s) => tags(s.tags) },
-      (s) => [s.name, ...s.tags].join(" "));
-    list.filter.value = find;
+      (s) => [s.name, ...s.tags, s.status, s.warning > 0 ? "warning" : ""].join(" "), { find });
     return {
       section: "services", title: "Services", every: 3000, element: h("div", null, h("h1", null, "Services"), list.element),
       async refresh() {
@@ -41,7 +40,8 @@
       Instance: (e) => [instanceLink(e.Node.Node, e.Service.ID), note(["on ", nodeLink(e.Node.Node)])],
       Address: (e) => address(addressOf(e.Node, e.Service)), "Tags, meta": (e) => labels(e.Service),
       Checks: (e) => e.Checks?.length ? e.Checks.map(check) : dot("", "no checks"), DNS: (e) => inDNS(explained.get(key(e.Node.Node, e.Service.ID))),
-    }, (e) => [e.Service.ID, e.Node.Node, addressOf(e.Node, e.Service), e.status, ...(e.Service.Tags ?? []), ...pairs(e.Service.Meta), ...pairs(e.Node.Meta)].join(" "));
+    }, (e) => [e.Service.ID, e.Node.Node, addressOf(e.Node, e.Service), e.status, ...(e.Service.Tags ?? [])].join(" "),
+    { metadata: (e) => [...pairs(e.Service.Meta), ...pairs(e.Node.Meta)] });
     const notes = h("p", { class: "hint" });
     return {
       section: "services", title: name, every: 3000, element: h("div", null, h("h1", null, link("Services", "services"), " / ", name), list.element, notes),

@@ -21,9 +21,6 @@
     return `By ${who}${a.address ? " from " + a.address : ""} through node ${a.node}.`;
   }
 
-  // The form that holdfast events prints, and that every command and form accepts.
-  const time = (at) => h("time", { datetime: at, title: new Date(at).toString() }, instant(at));
-
   const outcome = ({ span }) => span?.outcome && h("div", null, dot("ok", capitalize(span.outcome) + "."));
 
   const undo = ({ change, partition }) => change && link(`Undo change ${change}`, "undo", { change, partition });

@@ -5,9 +5,9 @@
 "use strict";
 
 // views maps a route to a function that takes its parameters and returns
-// {section, title, element, refresh, every, leave}. The router calls refresh once, and repeats it if every is set (in ms).
+// {section, title, element, refresh, every, leave, edits}. The router calls refresh once, and repeats it if every is set (in ms).
 // refresh returns true if it shows stale data.
-// It calls leave, if that is set, before it shows another view.
+// It calls leave, if that is set, before it shows another view. edits is the key whose draft the view shows.
 const views = {};
 
 // route returns the URL of a view. Names are parameters, so they may contain any character.
@@ -21,6 +21,13 @@ const dot = (tone, text) => h("span", { class: "dot " + tone }, text);
 const note = (text) => text ? h("span", { class: "note" }, text) : null;
 // instant shows a timestamp of the API with its zone, in the form that commands and the restore accept.
 const instant = (at) => at.replace(/\.\d+/, "");
+const time = (at) => h("time", { datetime: at, title: new Date(at).toString() }, instant(at));
+// loading is hidden while the banner reports an error.
+const loading = (text = "Loading…") => h("span", { class: "loading" }, text);
+// keyName quotes a name whose spaces or control characters would be invisible.
+const keyName = (name) => /^\s|\s$|\s\s|\p{Cc}/u.test(name) ? h("span", { class: "verbatim" }, JSON.stringify(name)) : name;
+// heldSince describes when a lock was acquired.
+const heldSince = (at) => at ? ["since ", time(at)] : "since an unknown time";
 const mono = (text) => h("span", { class: "mono" }, text);
 const address = (text) => h("span", { class: "mono address" }, text);
 const capitalize = (text) => text.charAt(0).toUpperCase() + text.slice(1);
@@ -74,13 +81,16 @@ function table(columns, rows, empty) {
 class List {
   static pageSize = 100;
 
-  // search returns the text of a row that the filter matches.
-  constructor(noun, columns, search) {
-    Object.assign(this, { noun, columns, search, rows: [], page: 0 });
-    const turn = (label, step) => h("button", { type: "button", onclick: () => { this.page += step; this.render(); } }, label);
-    this.filter = h("input", { type: "search", oninput: () => { this.page = 0; this.render(); } });
+  static positions = new Map(); // the filter and the page of the lists that the user has visited, by URL and noun
+
+  // search returns the text of a row that the filter matches, and metadata its key=value pairs. find is the initial filter.
+  constructor(noun, columns, search, { metadata = () => [], find = "" } = {}) {
+    const place = location.hash + " " + noun, { text, page } = List.positions.get(place) ?? { text: find, page: 0 };
+    Object.assign(this, { noun, columns, search, metadata, place, page, rows: null });
+    const turn = (label, step) => h("button", { type: "button", onclick: () => this.moveTo(this.page + step) }, label);
+    this.filter = h("input", { type: "search", value: text, oninput: () => this.moveTo(0) });
     this.pager = h("div", { class: "actions", hidden: true }, turn("Previous", -1), turn("Next", 1));
-    this.status = h("p", { class: "hint", role: "status" }, "Loading…");
+    this.status = h("p", { class: "hint", role: "status" }, loading());
     this.body = h("div");
     this.element = h("div", { class: "list" }, h("div", { class: "toolbar" }, field(`Filter ${noun}s`, this.filter), this.pager), this.body, this.status);
   }
@@ -90,23 +100,42 @@ class List {
     this.render();
   }
 
+  moveTo(page) {
+    this.page = page;
+    if (this.filter.value || page > 0) List.positions.set(this.place, { text: this.filter.value, page });
+    else List.positions.delete(this.place);
+    this.render();
+  }
+
+  // matches compares a complete pair of metadata exactly, so that rack=r1 omits rack=r10.
+  matches(row, text) {
+    const isPair = /=./.test(text), matchesPair = (pair) => isPair ? pair.toLowerCase() === text : pair.toLowerCase().includes(text);
+    return this.search(row).toLowerCase().includes(text) || this.metadata(row).some(matchesPair);
+  }
+
   render() {
+    if (!this.rows) return;
     const text = this.filter.value.toLowerCase(), size = List.pageSize;
-    const matches = text ? this.rows.filter((row) => this.search(row).toLowerCase().includes(text)) : this.rows;
+    const matches = text ? this.rows.filter((row) => this.matches(row, text)) : this.rows;
     this.page = Math.max(Math.min(this.page, Math.ceil(matches.length / size) - 1), 0);
     const first = this.page * size, rows = matches.slice(first, first + size);
     this.pager.hidden = matches.length <= size;
-    patch(this.body, table(this.columns, rows, `No ${this.noun}s` + (text ? " match." : ".")));
+    patch(this.body, table(this.columns, rows, this.emptyText(text)));
     patch(this.status, this.pager.hidden ? "" : `${count(first + 1)} to ${count(first + rows.length)} of `, plural(matches.length, this.noun) + ".",
       this.filtered ? [" ACLs may hide others. ", account.token ? [link("Your token", "login"), " cannot read them."] : [link("Log in", "login"), " with a token that can read them."]] : null);
+  }
+
+  emptyText(filter) {
+    if (filter) return `No ${this.filtered ? "visible " : ""}${this.noun}s match.`;
+    return this.filtered ? `If there are ${this.noun}s, ACLs hide them.` : `No ${this.noun}s.`;
   }
 }
 
 // partitionLinks lets the user choose a partition, if the cluster has several.
 function partitionLinks(name, current) {
   const element = h("p", { class: "partitions" });
-  read("/_status/cluster").then(({ value }) => {
-    const all = Object.keys(value.leaders);
+  readCluster().then(({ leaders }) => {
+    const all = Object.keys(leaders);
     if (all.length < 2) return;
     patch(element, "Partition:", all.map((partition) => h("a", { href: route(name, { partition }), "aria-current": partition === (current ?? "default") && "true" }, partition)));
   }, () => {}); // the view reports a node that does not respond
