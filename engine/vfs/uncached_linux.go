@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync"
 	"unsafe"
 
 	"golang.org/x/sys/unix"
@@ -26,20 +27,38 @@ func (fsys OS) OpenUncached(name string) (File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return directFile{osFile{f}}, nil
+	return &directFile{osFile: osFile{f}}, nil
 }
 
-type directFile struct{ osFile }
+// A directFile reads through one buffer. A scrub reads gigabytes, and that much garbage would keep an idle engine from
+// returning its memory.
+type directFile struct {
+	osFile
+	mu struct {
+		sync.Mutex // held during a read
+		buf        []byte
+	}
+}
+
+// bufferLocked returns size bytes at an aligned address.
+func (f *directFile) bufferLocked(size int) []byte {
+	if len(f.mu.buf) < size {
+		buf := make([]byte, size+directAlign)
+		f.mu.buf = buf[-uintptr(unsafe.Pointer(&buf[0]))&(directAlign-1):][:size] // only the address is used
+	}
+	return f.mu.buf[:size]
+}
 
 // ReadAt reads the aligned range around p.
-func (f directFile) ReadAt(p []byte, off int64) (int, error) {
+func (f *directFile) ReadAt(p []byte, off int64) (int, error) {
 	if err := f.before(iohook.Read, off, int64(len(p))); err != nil {
 		return 0, err
 	}
 	skip := int(off % directAlign)
 	size := (skip + len(p) + directAlign - 1) &^ (directAlign - 1)
-	buf := make([]byte, size+directAlign)
-	buf = buf[-uintptr(unsafe.Pointer(&buf[0]))&(directAlign-1):][:size] // only the address is used
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	buf := f.bufferLocked(size)
 	got := 0
 	err := f.control(func(fd int) error {
 		for got < skip+len(p) {
