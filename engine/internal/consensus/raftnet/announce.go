@@ -41,34 +41,67 @@ func (t *Transport) Committed() {
 	t.pipelines.mu.Lock()
 	defer t.pipelines.mu.Unlock()
 	for _, p := range t.pipelines.open {
-		select {
-		case p.committed <- struct{}{}:
-		default:
-		}
+		p.unreported.add(t.state.commit())
 	}
+}
+
+// unreportedCommit is the commit that a follower has not been sent yet. Its timer expires only if no append reports it in
+// time, so steady writes wake no goroutine for it.
+type unreportedCommit struct {
+	timer *time.Timer
+	mu    struct {
+		sync.Mutex
+		index uint64 // 0 if there is none. Invariant: otherwise the timer runs, or take is about to be called.
+	}
+}
+
+func newUnreportedCommit() *unreportedCommit {
+	u := &unreportedCommit{timer: time.NewTimer(announceAfter)}
+	u.timer.Stop()
+	return u
+}
+
+// add records a commit. It does not postpone the announcement of an earlier one.
+func (u *unreportedCommit) add(index uint64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.mu.index == 0 {
+		u.timer.Reset(announceAfter)
+	}
+	u.mu.index = index
+}
+
+// reported records the commit index of a request to the follower.
+func (u *unreportedCommit) reported(index uint64) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if index >= u.mu.index {
+		u.mu.index = 0
+		u.timer.Stop()
+	}
+}
+
+// take removes and returns the commit, or 0.
+func (u *unreportedCommit) take() uint64 {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	index := u.mu.index
+	u.mu.index = 0
+	return index
 }
 
 // announce reports the commits that no append has reported.
 func (p *pipeline) announce() {
-	delay := time.NewTimer(announceAfter)
-	defer delay.Stop()
 	for {
 		select {
-		case <-p.committed:
-		case <-p.ctx.Done():
-			return
-		}
-		due := p.t.state.commit()
-		delay.Reset(announceAfter)
-		select {
-		case <-delay.C:
+		case <-p.unreported.timer.C:
 		case <-p.ctx.Done():
 			return
 		}
 		if !p.lock() {
 			return
 		}
-		req := p.last
+		req, due := p.last, p.unreported.take()
 		if commit := p.t.state.commit(); req.LeaderCommitIndex < due && commit <= req.PrevLogEntry && p.t.replicates(p.id, req.Term) {
 			req.LeaderCommitIndex = commit
 			_, _ = p.send(&req) // a failure cancels ctx

@@ -45,8 +45,8 @@ type pipeline struct {
 
 	sent      chan *pipelined        // send → receive; the window keeps it from filling; never closed
 	responses chan raft.AppendFuture // receive → raft; unbuffered; never closed
-	committed chan struct{}          // Transport.Committed → announce; depth 1; never closed
 
+	unreported   *unreportedCommit
 	acknowledged atomic.Uint64 // the last entry whose acknowledgement raft has received
 
 	// turn is held while sending, and guards last and used. It is a channel because its holder waits for the window.
@@ -81,7 +81,7 @@ func (t *Transport) AppendEntriesPipeline(id raft.ServerID, addr raft.ServerAddr
 	}
 	p := &pipeline{
 		t: t, id: id, conn: conn, window: semaphore.NewWeighted(windowBytes), sent: make(chan *pipelined, windowAppends),
-		responses: make(chan raft.AppendFuture), committed: make(chan struct{}, 1), turn: make(chan struct{}, 1),
+		responses: make(chan raft.AppendFuture), unreported: newUnreportedCommit(), turn: make(chan struct{}, 1),
 	}
 	p.ctx, p.cancel = context.WithCancel(t.ctx)
 	context.AfterFunc(p.ctx, func() { _ = conn.Close() }) // unblocks a read or a write
@@ -133,6 +133,7 @@ func (p *pipeline) send(req *raft.AppendEntriesRequest) (*pipelined, error) {
 	}
 	f, end := &pipelined{start: time.Now(), req: req}, endOf(req)
 	p.t.stores.sending(p.id, req)
+	p.unreported.reported(req.LeaderCommitIndex)
 	p.last, p.used = *req, f.start
 	p.last.Entries, p.last.PrevLogEntry, p.last.PrevLogTerm = nil, end.Index, end.Term
 	if err := p.conn.writeRequest(req); err != nil {

@@ -256,3 +256,46 @@ func TestAnnounce(t *testing.T) {
 		})
 	}
 }
+
+// committedPipeline has committed four of its five entries, and has half of announceAfter left to report that.
+func committedPipeline(t *testing.T, story func(*testing.T, *piped)) {
+	t.Helper()
+	withPipeline(t, func(t *testing.T, p *piped) {
+		p.write(appendOf(0, 5, 1))
+		p.accept(0, 5)
+		p.response()
+		p.commit.Store(4)
+		p.Committed()
+		time.Sleep(announceAfter / 2)
+		story(t, p)
+	})
+}
+
+// Steady writes leave no timer that wakes a goroutine. The test fails if send does not call reported.
+func TestAppendCancelsAnnouncement(t *testing.T) {
+	committedPipeline(t, func(t *testing.T, p *piped) {
+		req := appendOf(5, 1, 1)
+		req.LeaderCommitIndex = 4
+		p.write(req)
+		if p.pipe.(*pipeline).unreported.timer.Stop() {
+			t.Error("the timer runs although the commit was reported")
+		}
+	})
+}
+
+// A later commit does not postpone an announcement, and an append that reports only the earlier one does not cancel it.
+func TestAnnouncementOfSeveralCommits(t *testing.T) {
+	committedPipeline(t, func(t *testing.T, p *piped) {
+		p.commit.Store(5)
+		p.Committed()
+		req := appendOf(5, 1, 1)
+		req.LeaderCommitIndex = 4
+		p.write(req)
+		p.accept(5, 6)
+		p.response()
+		time.Sleep(announceAfter / 2)
+		if got := p.accept(6, 6).LeaderCommitIndex; got != 5 {
+			t.Errorf("announced commit %d, want 5", got)
+		}
+	})
+}
