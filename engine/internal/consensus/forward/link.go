@@ -33,12 +33,13 @@ type Link struct {
 
 	mu struct {
 		sync.Mutex
-		out     *outbox          // nil while there is no connection
-		calls   map[uint64]*Call // sent or about to be sent, without a reply
-		parked  []*Call          // sent once connected
-		nextID  uint64
-		closed  bool
-		dialing bool
+		out        *outbox          // nil while there is no connection
+		calls      map[uint64]*Call // sent or about to be sent, without a reply
+		parked     []*Call          // sent once connected
+		nextID     uint64
+		closed     bool
+		dialing    bool
+		overlapped bool // the latest call was sent while another one had no reply
 	}
 }
 
@@ -79,10 +80,11 @@ func (l *Link) Send(c *Call) (uint64, error) {
 		l.mu.Unlock()
 		return id, nil
 	}
+	mode := l.sendModeLocked()
 	l.mu.calls[id] = c
 	body := c.body
 	l.mu.Unlock()
-	err := out.put(true, func(b []byte) []byte { return appendRequest(b, id, c.Kind, body) })
+	err := out.put(mode, func(b []byte) []byte { return appendRequest(b, id, c.Kind, body) })
 	switch {
 	case err == nil:
 	case errors.Is(err, contract.ErrBusy):
@@ -95,6 +97,17 @@ func (l *Link) Send(c *Call) (uint64, error) {
 		_ = out.conn.Close()
 	}
 	return id, nil
+}
+
+// sendModeLocked returns how the next call is sent. It yields if it or its predecessor overlaps another call: the replies to
+// concurrent callers often arrive together, and the first to continue then finds none in flight.
+func (l *Link) sendModeLocked() sendMode {
+	earlier := l.mu.overlapped
+	l.mu.overlapped = len(l.mu.calls) > 0
+	if earlier || l.mu.overlapped {
+		return afterYield
+	}
+	return directly
 }
 
 // remove withdraws a call. It returns false if the call has its reply or is about to get it.
@@ -177,7 +190,7 @@ func (l *Link) connect(out *outbox) {
 	l.mu.dialing = false
 	for _, c := range l.mu.parked {
 		l.mu.calls[c.id] = c
-		err := out.put(false, func(b []byte) []byte { return appendRequest(b, c.id, c.Kind, c.body) })
+		err := out.put(byFlusher, func(b []byte) []byte { return appendRequest(b, c.id, c.Kind, c.body) })
 		if errors.Is(err, contract.ErrBusy) { // after any other error, the reader replies to the call
 			delete(l.mu.calls, c.id)
 			c.deliver(&Reply{Outcome: Busy})

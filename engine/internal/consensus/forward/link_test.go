@@ -121,3 +121,20 @@ func TestParkedBeyondTheQueue(t *testing.T) {
 		t.Errorf("%d of %d calls got Busy, want some but not all", busy, n)
 	}
 }
+
+// Only concurrent callers yield to each other, including the first one after their replies have arrived together.
+func TestSendMode(t *testing.T) {
+	l := NewLink(nil, hclog.NewNullLogger())
+	for i, step := range []struct {
+		inFlight uint64
+		want     sendMode
+	}{{0, directly}, {0, directly}, {1, afterYield}, {2, afterYield}, {0, afterYield}, {0, directly}} {
+		clear(l.mu.calls)
+		for id := range step.inFlight {
+			l.mu.calls[id] = new(Call)
+		}
+		if got := l.sendModeLocked(); got != step.want {
+			t.Errorf("call %d with %d in flight has mode %d, want %d", i, step.inFlight, got, step.want)
+		}
+	}
+}

@@ -47,16 +47,28 @@ func newOutbox(conn net.Conn) *outbox {
 	return &outbox{conn: conn, wake: make(chan struct{}, 1)}
 }
 
-// put adds a request. If direct is set and no write is in progress, it writes the frame itself; a goroutine that must not
-// wait for the peer passes false. It returns contract.ErrBusy if the queue is full, or the connection's first error.
-func (o *outbox) put(direct bool, add appender) error {
+// A sendMode says who writes an item if no write is in progress.
+type sendMode int
+
+const (
+	// byFlusher is for a goroutine that must not wait for the peer.
+	byFlusher sendMode = iota
+	// directly makes the sender write the frame.
+	directly
+	// afterYield is like directly, but lets other senders add their items first. Under load, one system call then carries many
+	// requests. A single sender would only wake an idle thread.
+	afterYield
+)
+
+// put adds a request. It returns contract.ErrBusy if the queue is full, or the connection's first error.
+func (o *outbox) put(mode sendMode, add appender) error {
 	o.mu.Lock()
 	if o.mu.err == nil && o.mu.bytes > contract.MaxQueuedBytes {
 		o.mu.Unlock()
 		return contract.ErrBusy
 	}
 	o.addLocked(add)
-	return o.sendLocked(direct)
+	return o.sendLocked(mode)
 }
 
 // putReply adds a reply and never blocks. It refuses none, because the caller would wait in vain; the peer limits its
@@ -64,7 +76,7 @@ func (o *outbox) put(direct bool, add appender) error {
 func (o *outbox) putReply(add appender) {
 	o.mu.Lock()
 	o.addLocked(add)
-	_ = o.sendLocked(false)
+	_ = o.sendLocked(byFlusher)
 }
 
 // putLongReply is putReply for a reply that must not delay others. It is encoded when its turn comes, so only one is in
@@ -74,7 +86,7 @@ func (o *outbox) putLongReply(add appender) {
 	if o.mu.err == nil {
 		o.mu.long = append(o.mu.long, add)
 	}
-	_ = o.sendLocked(false)
+	_ = o.sendLocked(byFlusher)
 }
 
 // addLocked adds an item to the last frame.
@@ -96,19 +108,20 @@ func (o *outbox) addLocked(add appender) {
 }
 
 // sendLocked ensures that the added items get written. It unlocks o.mu.
-func (o *outbox) sendLocked(direct bool) error {
+func (o *outbox) sendLocked(mode sendMode) error {
 	if o.mu.err != nil || o.mu.writing {
 		defer o.mu.Unlock()
 		return o.mu.err // the current writer checks again, or wakes the flusher
 	}
 	o.mu.writing = true
 	o.mu.Unlock()
-	if !direct {
+	if mode == byFlusher {
 		o.kick()
 		return nil
 	}
-	// Let other senders add their items first: under load, one system call then carries many requests.
-	runtime.Gosched()
+	if mode == afterYield {
+		runtime.Gosched()
+	}
 	return o.writeOnce()
 }
 

@@ -89,7 +89,7 @@ func (l *listCursor) send(ctx context.Context, c *Call) (uint64, error) {
 
 // close makes the leader discard the rest of the list.
 func (l *listCursor) close() {
-	_ = l.out.put(false, func(b []byte) []byte { // a connection error closes the list too
+	_ = l.out.put(byFlusher, func(b []byte) []byte { // a connection error closes the list too
 		return appendRequest(b, 0, kindCloseList, binary.AppendUvarint(nil, l.id))
 	})
 }

@@ -93,11 +93,12 @@ func (c *coalescer) submit(cmd []byte, work int, claim *admission.Claim, s forwa
 		c.mu.Unlock()
 		return nil
 	}
-	c.mu.launching = true
-	c.mu.Unlock()
-	// Let concurrent submitters add their commands to the entry first.
-	runtime.Gosched()
-	c.mu.Lock()
+	if c.mu.lastCount > 1 { // a single writer has nobody to yield to, and would only wake an idle thread
+		c.mu.launching = true
+		c.mu.Unlock()
+		runtime.Gosched() // lets concurrent submitters add their commands to the entry first
+		c.mu.Lock()
+	}
 	c.launchLocked()
 	c.mu.Unlock()
 	return nil
