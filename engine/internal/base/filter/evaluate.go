@@ -9,10 +9,8 @@ import (
 	"fmt"
 	"reflect"
 	"slices"
-	"strings"
 
 	"github.com/hashicorp/go-bexpr/grammar"
-	"github.com/mitchellh/pointerstructure"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
 )
@@ -38,18 +36,20 @@ const (
 var ErrTooCostly = errors.New("the filter is too costly")
 
 // A Matcher applies a filter to the elements of one response.
-type Matcher[T any] struct{ evaluation }
+type Matcher[T any] struct {
+	evaluation
+
+	element T
+	test    test
+}
 
 // NewMatcher returns a Matcher that stops with the error of work, and with ErrTooCostly when it has taken
 // more than maxCost steps per element; 0 selects DefaultMaxCost. It returns an error for a selector that no element can have.
 func NewMatcher[T any](work *cpugate.Work, f *Filter, maxCost int) (*Matcher[T], error) {
-	m := &Matcher[T]{evaluation{Filter: f, work: work, maxCost: cmp.Or(maxCost, DefaultMaxCost), lists: map[string]bool{}}}
+	m := &Matcher[T]{evaluation: evaluation{filter: f, work: work, maxCost: cmp.Or(maxCost, DefaultMaxCost)}}
 	m.steps = initialElements * m.maxCost
-	if t := reflect.TypeFor[T](); t.Kind() == reflect.Struct {
-		for _, field := range reflect.VisibleFields(t) {
-			m.lists[field.Name] = field.Type.Kind() == reflect.Slice && field.Type.Elem().Kind() == reflect.Struct
-		}
-	}
+	m.root = reflect.ValueOf(&m.element).Elem()
+	m.test = m.build(f.root, nil)
 	var zero T
 	_, err := m.Match(zero)
 	return m, err
@@ -59,23 +59,24 @@ func NewMatcher[T any](work *cpugate.Work, f *Filter, maxCost int) (*Matcher[T],
 func (m *Matcher[T]) Match(element T) (bool, error) {
 	m.element = element
 	m.steps += m.maxCost
-	return m.evaluate(m.root)
+	return m.test()
 }
 
 type evaluation struct {
-	*Filter
+	filter  *Filter
 	work    *cpugate.Work
 	maxCost int
-	steps   int             // the remaining budget
-	lists   map[string]bool // fields of the element that are lists of structs
-
-	element   any
-	variables []variable // of the enclosing "any" and "all" expressions, innermost last
+	steps   int           // the remaining budget
+	root    reflect.Value // the current element
 }
 
+// A test evaluates an expression for the current element, and the current values of the variables.
+type test func() (bool, error)
+
+// A variable is a name that "any" or "all" binds.
 type variable struct {
 	name  string
-	value any
+	value *reflect.Value
 }
 
 func (e *evaluation) spend(steps int) error {
@@ -85,134 +86,109 @@ func (e *evaluation) spend(steps int) error {
 	return e.work.Spend(stepEffort * steps)
 }
 
-func (e *evaluation) evaluate(expression grammar.Expression) (bool, error) {
+// build returns the test for an expression. scope has the variables of the enclosing quantifiers, innermost last.
+func (e *evaluation) build(expression grammar.Expression, scope []variable) test {
 	switch x := expression.(type) {
 	case *grammar.UnaryExpression:
-		ok, err := e.evaluate(x.Operand)
-		return !ok, err
+		operand := e.build(x.Operand, scope)
+		return func() (bool, error) {
+			ok, err := operand()
+			return !ok, err
+		}
 	case *grammar.BinaryExpression:
-		ok, err := e.evaluate(x.Left)
-		if err != nil || ok == (x.Operator == grammar.BinaryOpOr) {
-			return ok, err
-		}
-		return e.evaluate(x.Right)
-	case *grammar.CollectionExpression:
-		return e.quantify(x)
-	case *grammar.MatchExpression:
-		return e.match(x)
-	}
-	return false, fmt.Errorf("unsupported expression %T", expression)
-}
-
-// scope returns the value that a selector starts from, and the rest of its path.
-func (e *evaluation) scope(path []string) (from any, rest []string, isVariable bool) {
-	for _, v := range slices.Backward(e.variables) {
-		if v.name != "" && v.name == path[0] {
-			return v.value, path[1:], true
-		}
-	}
-	return e.element, path, false
-}
-
-// get follows a path. A missing map key is not an error. If the path as a whole has no value, get follows it name by name.
-func (e *evaluation) get(from any, path []string) (value any, present bool, err error) {
-	if err := e.spend(1); err != nil {
-		return nil, false, err
-	}
-	pointer := pointerstructure.Pointer{Parts: path, Config: pointerstructure.Config{TagName: "bexpr"}}
-	if value, err = pointer.Get(from); err == nil {
-		return value, true, nil
-	}
-	value, present = from, true
-	whole := err // names the part of the path that is wrong, unless that is below a field of consulField or a missing key
-	for i, name := range path {
-		if field, size, ok := consulField(value, name); ok {
-			if err := e.spend(size / jsonBytesPerStep); err != nil {
-				return nil, false, err
+		left, right := e.build(x.Left, scope), e.build(x.Right, scope)
+		return func() (bool, error) {
+			ok, err := left()
+			if err != nil || ok == (x.Operator == grammar.BinaryOpOr) {
+				return ok, err
 			}
-			value, whole = field, nil
-			continue
+			return right()
 		}
-		pointer.Parts = path[i : i+1]
-		child, err := pointer.Get(value)
-		if parent := reflect.ValueOf(value); parent.Kind() == reflect.Map && errors.Is(err, pointerstructure.ErrNotFound) {
-			child = reflect.Zero(parent.Type().Elem()).Interface() // the rest of the path must still be valid
-			present, err, whole = false, nil, nil
+	case *grammar.CollectionExpression:
+		return e.quantifier(x, scope)
+	case *grammar.MatchExpression:
+		return e.term(e.filter.comparisons[x], e.selector(x.Selector.Path, scope))
+	}
+	return func() (bool, error) { return false, fmt.Errorf("unsupported expression %T", expression) }
+}
+
+// selector returns the selector for a path, which may start with a variable.
+func (e *evaluation) selector(path []string, scope []variable) *selector {
+	for _, v := range slices.Backward(scope) {
+		if v.name != "" && v.name == path[0] {
+			return newSelector(v.value, path[1:])
 		}
+	}
+	return newSelector(&e.root, path)
+}
+
+func (e *evaluation) term(c *comparison, s *selector) test {
+	if s.from != &e.root || len(s.path) < 2 || !hasListOfStructs(e.root.Type(), s.path[0]) {
+		return func() (bool, error) { return e.compare(c, s) }
+	}
+	// Checks.Status means the Status of any of the Checks, as in Consul.
+	var one reflect.Value
+	whole, field := newSelector(s.from, s.path[:1]), newSelector(&one, s.path[1:])
+	return func() (bool, error) {
+		list, _, err := e.get(whole)
 		if err != nil {
-			return nil, false, fmt.Errorf("error finding value in datum: %w", cmp.Or(whole, fmt.Errorf("%s has no field %q", strings.Join(path[:i], "."), name)))
+			return false, err
 		}
-		value = child
+		for i := range list.Len() {
+			one = list.Index(i)
+			if ok, err := e.compare(c, field); ok || err != nil {
+				return ok, err
+			}
+		}
+		return false, nil
 	}
-	return value, present, nil
 }
 
-func (e *evaluation) match(x *grammar.MatchExpression) (bool, error) {
-	from, path, isVariable := e.scope(x.Selector.Path)
-	if isVariable || len(path) < 2 || !e.lists[path[0]] {
-		return e.compare(x, from, path)
+func hasListOfStructs(t reflect.Type, name string) bool {
+	if t.Kind() != reflect.Struct {
+		return false
 	}
-	list, _, err := e.get(from, path[:1]) // Checks.Status means the Status of any of the Checks, as in Consul
-	if err != nil {
-		return false, err
-	}
-	for _, one := range reflect.ValueOf(list).Seq2() {
-		if ok, err := e.compare(x, one.Interface(), path[1:]); ok || err != nil {
-			return ok, err
-		}
-	}
-	return false, nil
+	field, ok := t.FieldByName(name)
+	return ok && field.Type.Kind() == reflect.Slice && field.Type.Elem().Kind() == reflect.Struct
 }
 
-func (e *evaluation) compare(x *grammar.MatchExpression, from any, path []string) (ok bool, err error) {
-	value, present, err := e.get(from, path)
+func (e *evaluation) compare(c *comparison, s *selector) (bool, error) {
+	value, present, err := e.get(s)
 	if !present {
-		return x.Operator.NotPresentDisposition(), err
+		return c.Operator.NotPresentDisposition(), err
 	}
-	c := e.comparisons[x]
-	switch v := reflect.Indirect(reflect.ValueOf(value)); {
-	case v.Kind() == reflect.String, v.Kind() == reflect.Slice && c.regexpSize > 0:
-		err = e.spend(v.Len() * max(c.regexpSize, 1) / bytesPerStep)
-	case v.Kind() == reflect.Slice:
-		err = e.spend(v.Len() / elementsPerStep)
-	}
-	if err != nil {
-		return false, err
-	}
-	defer func() {
-		if recover() != nil { // go-bexpr panics for "matches" on a nil pointer, for example
-			ok, err = false, fmt.Errorf("%q cannot be applied to %s", operatorText[x.Operator], x.Selector)
+	if steps := c.cost(value); steps > 0 {
+		if err := e.spend(steps); err != nil {
+			return false, err
 		}
-	}()
-	if ok, err = c.Evaluate(operand{value}); err != nil {
-		return false, fmt.Errorf("%s: %w", x.Selector, err)
 	}
-	return ok, nil
+	return c.apply(value)
 }
 
-// quantify evaluates the quantifiers "any" and "all".
-func (e *evaluation) quantify(x *grammar.CollectionExpression) (bool, error) {
-	all := x.Op == grammar.CollectionOpAll
-	from, path, _ := e.scope(x.Selector.Path)
-	value, present, err := e.get(from, path)
-	if !present {
-		return all, err
-	}
-	collection, names, outer := reflect.ValueOf(value), x.NameBinding, len(e.variables)
-	switch collection.Kind() {
-	case reflect.Map:
-		names.Index = cmp.Or(names.Index, names.Default)
-	case reflect.Slice, reflect.Array:
-		names.Value = cmp.Or(names.Value, names.Default)
-	default:
-		return false, fmt.Errorf("%s is not a list or a map", x.Selector)
-	}
-	defer func() { e.variables = e.variables[:outer] }()
-	for index, one := range collection.Seq2() {
-		e.variables = append(e.variables[:outer], variable{names.Index, index.Interface()}, variable{names.Value, one.Interface()})
-		if ok, err := e.evaluate(x.Inner); ok != all || err != nil {
-			return ok, err
+// quantifier returns the test for "any" or "all". A single name stands for the key of a map, and for the element of a list.
+func (e *evaluation) quantifier(x *grammar.CollectionExpression, scope []variable) test {
+	var index, value, single reflect.Value
+	all, names := x.Op == grammar.CollectionOpAll, x.NameBinding
+	s := e.selector(x.Selector.Path, scope)
+	inner := e.build(x.Inner, slices.Concat(scope, []variable{{names.Index, &index}, {names.Value, &value}, {names.Default, &single}}))
+	return func() (bool, error) {
+		collection, present, err := e.get(s)
+		if !present {
+			return all, err
 		}
+		kind := collection.Kind()
+		if kind != reflect.Map && kind != reflect.Slice && kind != reflect.Array {
+			return false, fmt.Errorf("%s is not a list or a map", x.Selector)
+		}
+		for index, value = range collection.Seq2() {
+			single = value
+			if kind == reflect.Map {
+				single = index
+			}
+			if ok, err := inner(); ok != all || err != nil {
+				return ok, err
+			}
+		}
+		return all, nil
 	}
-	return all, nil
 }

@@ -3,8 +3,8 @@
 
 // Package filter evaluates the ?filter expressions of Consul's API within limits.
 //
-// go-bexpr parses an expression and compares single values. This package walks the syntax tree itself, so that it can
-// count the work, take turns at the gate, and treat a field of a list as that field of any element.
+// go-bexpr parses an expression. This package evaluates it with the same results, so that it can resolve names and literals once
+// for all elements, count the work, take turns at the gate, and treat a field of a list as that field of any element.
 package filter
 
 import (
@@ -12,7 +12,6 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/hashicorp/go-bexpr"
 	"github.com/hashicorp/go-bexpr/grammar"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/pattern"
@@ -42,16 +41,8 @@ const (
 // A Filter is a parsed expression. It is not safe for concurrent use.
 type Filter struct {
 	root        grammar.Expression
-	comparisons map[*grammar.MatchExpression]comparison
+	comparisons map[*grammar.MatchExpression]*comparison
 }
-
-// A comparison is a term without its selector: it applies to the field V of an operand.
-type comparison struct {
-	*bexpr.Evaluator
-	regexpSize int // 0 unless the operator is "matches"
-}
-
-type operand struct{ V any }
 
 // Parse returns an error if the text is invalid or exceeds a limit, or if work fails.
 func Parse(work *cpugate.Work, text string) (*Filter, error) {
@@ -69,7 +60,7 @@ func Parse(work *cpugate.Work, text string) (*Filter, error) {
 	if err != nil {
 		return nil, err
 	}
-	f := &Filter{comparisons: map[*grammar.MatchExpression]comparison{}}
+	f := &Filter{comparisons: map[*grammar.MatchExpression]*comparison{}}
 	f.root, _ = root.(grammar.Expression)
 	if err := f.compile(work, f.root, &pattern.Budget{}); err != nil {
 		return nil, err
@@ -85,7 +76,7 @@ func checkShape(text string) (weight int, err error) {
 	}
 	var quote byte
 	var regexps pattern.Budget
-	opened, parentheses, braces, operators := 0, 0, 0, 0
+	opened, parentheses, braces, logical := 0, 0, 0, 0
 	for i := range len(text) {
 		switch c := text[i]; {
 		case quote != 0:
@@ -106,13 +97,13 @@ func checkShape(text string) (weight int, err error) {
 		case c == '}':
 			braces = max(braces-1, 0)
 		case (i == 0 || strings.IndexByte(" \t\r\n({", text[i-1]) >= 0) && startsWithOperator(text[i:]):
-			operators++
+			logical++
 		}
 		weight += 1 << (2 * parentheses)
 		switch {
 		case parentheses+braces > maxDepth:
 			return 0, fmt.Errorf("the filter is nested more than %d levels deep, which is a fixed limit: remove parentheses or braces", maxDepth)
-		case operators > maxOperators:
+		case logical > maxOperators:
 			return 0, fmt.Errorf("the filter has more than %d logical operators, which is a fixed limit: split it into several requests", maxOperators)
 		case weight > maxWeight:
 			return 0, fmt.Errorf("the filter exceeds the fixed limit of %d bytes when each level of parentheses counts four times: remove parentheses", maxWeight)
@@ -150,20 +141,6 @@ func startsWithOperator(text string) bool {
 	return false
 }
 
-// operatorText has the operators of Consul's filters, as they are written after a selector. go-bexpr parses more.
-var operatorText = map[grammar.MatchOperator]string{
-	grammar.MatchEqual:       "==",
-	grammar.MatchNotEqual:    "!=",
-	grammar.MatchIn:          "contains",
-	grammar.MatchNotIn:       "not contains",
-	grammar.MatchContains:    "contains",
-	grammar.MatchNotContains: "not contains",
-	grammar.MatchIsEmpty:     "is empty",
-	grammar.MatchIsNotEmpty:  "is not empty",
-	grammar.MatchMatches:     "matches",
-	grammar.MatchNotMatches:  "not matches",
-}
-
 // compile prepares the comparisons of an expression.
 func (f *Filter) compile(work *cpugate.Work, e grammar.Expression, regexps *pattern.Budget) (err error) {
 	switch e := e.(type) {
@@ -180,35 +157,18 @@ func (f *Filter) compile(work *cpugate.Work, e grammar.Expression, regexps *patt
 		}
 		return f.compile(work, e.Inner, regexps)
 	case *grammar.MatchExpression:
-		operator, supported := operatorText[e.Operator]
+		op, supported := operators[e.Operator]
 		if !supported {
 			return fmt.Errorf("%s: the operator %q is not supported", e.Selector, strings.ToLower(e.Operator.String()))
 		}
-		var c comparison
+		c := &comparison{MatchExpression: e, operator: op}
 		if e.Operator == grammar.MatchMatches || e.Operator == grammar.MatchNotMatches {
 			if c.regexpSize, err = addRegexp(regexps, e.Value.Raw); err != nil {
 				return err
 			}
 		}
-		text := "V " + operator
-		if e.Value != nil {
-			text += " " + literal(e.Value.Raw)
-		}
-		if err := work.Spend(weightEffort * (len(text) + c.regexpSize)); err != nil {
-			return err
-		}
-		c.Evaluator, err = bexpr.CreateEvaluator(text)
 		f.comparisons[e] = c
-		return err
+		return work.Spend(weightEffort * (len(op.text) + len(c.literal()) + c.regexpSize))
 	}
 	return fmt.Errorf("unsupported expression %T", e)
-}
-
-// escaper replaces quotes and slashes with escape sequences. A quote would end the literal, and a literal with slashes
-// could be taken for a JSON pointer.
-var escaper = strings.NewReplacer(`\\`, `\\`, `\"`, `\x22`, "/", `\x2f`)
-
-func literal(s string) string {
-	q := strconv.Quote(s)
-	return `"` + escaper.Replace(q[1:len(q)-1]) + `"`
 }
