@@ -10,6 +10,7 @@ import (
 	"fmt"
 	"net/http"
 	"strings"
+	"sync"
 	"time"
 
 	"github.com/hashicorp/go-hclog"
@@ -48,6 +49,8 @@ type Node struct {
 	Joins bool
 
 	warnings warningLog
+	naming   sync.Once
+	name     string
 }
 
 // Status is the part of a backend that describes its node. Its methods never block.
@@ -56,8 +59,11 @@ type Status interface {
 	Stores() api.NodeStores
 }
 
-// Name returns the name of the node.
-func (n *Node) Name() string { return n.Status.Stores().Node }
+// Name returns the name of the node, which is constant.
+func (n *Node) Name() string {
+	n.naming.Do(func() { n.name = n.Status.Stores().Node })
+	return n.name
+}
 
 // Coordinates returns the network coordinates that the node knows.
 func (n *Node) Coordinates() proximity.Map {
