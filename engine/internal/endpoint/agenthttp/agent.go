@@ -15,6 +15,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/profiling"
@@ -42,6 +43,7 @@ type Config struct {
 	Joiner              Joiner // nil on a server
 	Mover               Mover  // likewise
 	Others              *prepared.Others
+	Cache               *memo.Cache
 	Metrics, Prometheus http.Handler
 	Addresses           Addresses
 	GossipPort          string // ports.serf_lan, or empty

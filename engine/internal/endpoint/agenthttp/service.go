@@ -11,14 +11,13 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"net/http"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/authz"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
@@ -56,18 +55,43 @@ func (e *Endpoints) Services(w http.ResponseWriter, r *http.Request, p *request.
 	if err != nil {
 		return err
 	}
-	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
-		if err := work.Spend(a.Len() * entryEffort); err != nil {
-			return nil, err
-		}
-		services, _ := a.Services()
-		services, err := request.FilteredMap(work, p, services) // before wrapping, because filters do not see embedded fields
-		all := make(map[string]agentService, len(services))
+	return e.writeEntries(w, r, p, a, "agent/services", a.Revisions().Services, func(work *cpugate.Work) (any, error) {
+		services, err := request.FilteredMap(work, p, a.Services()) // before wrapping, because filters do not see embedded fields
+		all := make(map[string]*agentService, len(services))
 		for id, s := range services {
-			all[id] = agentService{NodeService: s, Datacenter: e.node.Datacenter}
+			all[id] = &agentService{NodeService: s, Datacenter: e.node.Datacenter}
 		}
 		return all, err
 	})
+}
+
+// writeEntries responds with the services or checks that list returns. Requests without ?filter share the response until the
+// revision changes, unless that is zero.
+func (e *Endpoints) writeEntries(
+	w http.ResponseWriter, r *http.Request, p *request.Params, a authz.Local, key string, revision uint64, list func(*cpugate.Work) (any, error),
+) error {
+	cache := e.cfg.Cache
+	if revision == 0 || p.Filter.Text != "" {
+		cache = nil
+	}
+	body, err := memo.Get(r.Context(), cache, key, revision, func(ctx context.Context, _ *memo.Body) (*memo.Body, int, error) {
+		work := cpugate.Begin(ctx)
+		defer work.Done()
+		if err := work.Spend(a.Len() * entryEffort); err != nil {
+			return nil, 0, err
+		}
+		all, err := list(work)
+		if err != nil {
+			return nil, 0, err
+		}
+		encoded, err := json.Marshal(all)
+		body := memo.NewBody(encoded)
+		return body, body.Size(), err
+	})
+	if err != nil {
+		return err
+	}
+	return request.WriteShared(w, r, p, cache, key, revision, body)
 }
 
 // entryEffort is the effort of copying and encoding a service, a check or a member, in the unit of cpugate.Work.Spend.
@@ -85,28 +109,44 @@ func (e *Endpoints) Service(w http.ResponseWriter, r *http.Request, p *request.P
 			return request.BadRequest("Invalid wait time")
 		}
 	}
-	wait = min(wait, e.node.Times.MaxWait)
+	if p.Hash != "" {
+		if a, err = e.awaitService(w, r, p, a, min(wait, e.node.Times.MaxWait)); err != nil {
+			return err
+		}
+	}
+	s, _, err := e.hashedService(a, p.Rest)
+	if err != nil {
+		return err
+	}
+	w.Header()["X-Consul-Contenthash"] = []string{s.ContentHash}
+	return request.WriteJSON(w, s, p.Pretty)
+}
+
+// hashedService returns a service with its content hash, and a channel that is closed when it may have changed.
+func (e *Endpoints) hashedService(a authz.Local, id string) (*agentService, <-chan struct{}, error) {
+	s, changed := a.Service(id)
+	if s == nil {
+		return nil, nil, request.Error(http.StatusNotFound, "unknown service ID: "+id)
+	}
+	out := &agentService{NodeService: *s, Datacenter: e.node.Datacenter}
+	b, err := json.Marshal(out)
+	sum := sha256.Sum256(b)
+	out.ContentHash = hex.EncodeToString(sum[:8])
+	return out, changed, err
+}
+
+// awaitService waits while a service has the hash of the request, and returns the caller's view afterwards.
+func (e *Endpoints) awaitService(w http.ResponseWriter, r *http.Request, p *request.Params, a authz.Local, wait time.Duration) (authz.Local, error) {
 	_ = http.NewResponseController(w).SetWriteDeadline(time.Now().Add(wait + request.WriteTimeout)) // fails only for a test's ResponseWriter
 	over := time.NewTimer(wait)
 	defer over.Stop()
 	ctx, revoke := context.WithCancelCause(r.Context())
 	defer revoke(nil)
 	defer e.guard.AfterRevocation(ctx, revoke)()
-	for last := false; ; {
-		services, changed := a.Services()
-		s, ok := services[p.Rest]
-		if !ok {
-			return request.Error(http.StatusNotFound, "unknown service ID: "+p.Rest)
-		}
-		out := agentService{NodeService: s, Datacenter: e.node.Datacenter}
-		b, err := json.Marshal(out)
-		if err != nil {
-			return err
-		}
-		sum := sha256.Sum256(b)
-		if out.ContentHash = hex.EncodeToString(sum[:8]); last || p.Hash == "" || p.Hash != out.ContentHash {
-			w.Header()["X-Consul-Contenthash"] = []string{out.ContentHash}
-			return request.WriteJSON(w, out, p.Pretty)
+	for last := false; !last; {
+		s, changed, err := e.hashedService(a, p.Rest)
+		if err != nil || s.ContentHash != p.Hash {
+			return a, err
 		}
 		select {
 		case <-changed:
@@ -116,14 +156,15 @@ func (e *Endpoints) Service(w http.ResponseWriter, r *http.Request, p *request.P
 			last = true
 		case <-ctx.Done():
 			if last = errors.Is(context.Cause(ctx), authz.ErrModeChanged); !last {
-				return context.Cause(ctx)
+				return a, context.Cause(ctx)
 			}
 		}
 		e.guard.ExpireToken(r)
 		if a, err = e.guard.Local(r.Context()); err != nil {
-			return err
+			return a, err
 		}
 	}
+	return a, nil
 }
 
 func (e *Endpoints) RegisterService(w http.ResponseWriter, r *http.Request, p *request.Params) error {
@@ -205,41 +246,26 @@ var statusCodes = map[string]int{api.HealthPassing: http.StatusOK, api.HealthWar
 
 func codeOf(status string) int { return cmp.Or(statusCodes[status], http.StatusServiceUnavailable) }
 
-// healthOf returns the local services that choose selects, sorted by ID, and their worst status.
-func (e *Endpoints) healthOf(ctx context.Context, choose func(*api.NodeService) bool) (all []serviceHealth, worst string, err error) {
-	a, err := e.guard.Local(ctx)
-	if err != nil {
-		return nil, "", err
-	}
-	services, _ := a.Services()
-	known := a.Checks()
-	byService := map[string][]string{} // the IDs of the checks; the empty string stands for the node
-	for id := range known {
-		byService[known[id].ServiceID] = append(byService[known[id].ServiceID], id)
-	}
+// healthOf returns the health of some services, and their worst status.
+func (e *Endpoints) healthOf(instances []localstate.Instance) (all []serviceHealth, worst string) {
 	worst = api.HealthPassing
-	for _, id := range slices.Sorted(maps.Keys(services)) {
-		s := services[id]
-		if !choose(&s) {
-			continue
-		}
-		one := serviceHealth{Service: agentService{NodeService: s, Datacenter: e.node.Datacenter}, Checks: []api.HealthCheck{}}
-		for _, check := range slices.Sorted(slices.Values(slices.Concat(byService[""], byService[id]))) {
-			one.Checks = append(one.Checks, known[check])
-		}
-		one.AggregatedStatus = localstate.Worst(one.Checks)
-		if all = append(all, one); localstate.Worse(one.AggregatedStatus, worst) {
-			worst = one.AggregatedStatus
+	for i := range instances {
+		one := &instances[i]
+		status := localstate.Worst(one.Checks)
+		all = append(all, serviceHealth{status, agentService{NodeService: one.Service, Datacenter: e.node.Datacenter}, one.Checks})
+		if localstate.Worse(status, worst) {
+			worst = status
 		}
 	}
-	return all, worst, nil
+	return all, worst
 }
 
 func (e *Endpoints) ServiceHealth(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	all, worst, err := e.healthOf(r.Context(), func(s *api.NodeService) bool { return s.ID == p.Rest })
+	a, err := e.guard.Local(r.Context())
 	if err != nil {
 		return err
 	}
+	all, worst := e.healthOf(a.InstancesWithID(p.Rest))
 	if len(all) == 0 {
 		return writeNoHealth(w, p, fmt.Sprintf("ServiceId %s not found", p.Rest), map[string]any{"AggregatedStatus": api.HealthCritical, "Service": nil, "Checks": nil})
 	}
@@ -247,10 +273,11 @@ func (e *Endpoints) ServiceHealth(w http.ResponseWriter, r *http.Request, p *req
 }
 
 func (e *Endpoints) ServicesHealth(w http.ResponseWriter, r *http.Request, p *request.Params) error {
-	all, worst, err := e.healthOf(r.Context(), func(s *api.NodeService) bool { return s.Service == p.Rest })
+	a, err := e.guard.Local(r.Context())
 	if err != nil {
 		return err
 	}
+	all, worst := e.healthOf(a.InstancesNamed(p.Rest))
 	if len(all) > 0 {
 		return writeHealth(w, p, worst, all)
 	}
@@ -286,10 +313,7 @@ func (e *Endpoints) Checks(w http.ResponseWriter, r *http.Request, p *request.Pa
 	if err != nil {
 		return err
 	}
-	return request.WriteValue(w, r, p, func(work *cpugate.Work) (any, error) {
-		if err := work.Spend(a.Len() * entryEffort); err != nil {
-			return nil, err
-		}
+	return e.writeEntries(w, r, p, a, "agent/checks", a.Revisions().Checks, func(work *cpugate.Work) (any, error) {
 		return request.FilteredMap(work, p, a.Checks())
 	})
 }

@@ -6,10 +6,8 @@ package authz
 import (
 	"cmp"
 	"context"
-	"maps"
 	"net/http"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
@@ -89,32 +87,6 @@ func (o Local) owner(name string, a aclrules.Access) error {
 // mayWrite requires write permission on the service with the given ID, or on the node if that service does not exist.
 func (o Local) mayWrite(has localstate.Owners, service string) error {
 	return o.owner(has.ServiceName(service), aclrules.Write)
-}
-
-// Services returns the services that the caller may read, and a channel that is closed at the next change.
-func (o Local) Services() (map[string]api.NodeService, <-chan struct{}) {
-	all, changed := o.agent.Services()
-	return visible(o, all, func(s api.NodeService) bool { return o.id.May(aclrules.Service, s.Service, aclrules.Read) }), changed
-}
-
-// Len returns the number of all services and checks, which must not be shown to the caller.
-func (o Local) Len() int { return o.agent.Len() }
-
-// Checks returns the checks that the caller may read.
-func (o Local) Checks() map[string]api.HealthCheck {
-	return visible(o, o.agent.Checks(), func(c api.HealthCheck) bool { return o.owner(c.ServiceName, aclrules.Read) == nil })
-}
-
-// visible is like FilterReadable for entries by ID. It does not modify all.
-func visible[T any](o Local, all map[string]T, may func(T) bool) map[string]T {
-	if o.id == nil {
-		return all
-	}
-	kept := maps.Clone(all)
-	if maps.DeleteFunc(kept, func(_ string, entry T) bool { return !may(entry) }); len(kept) < len(all) {
-		MarkFiltered(o.ctx)
-	}
-	return kept
 }
 
 // by returns the sender of a change.

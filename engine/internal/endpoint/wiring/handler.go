@@ -157,7 +157,7 @@ func NewHandler(cfg Config) http.Handler {
 		Agent: agenthttp.New(node, guard, reader, agenthttp.Config{
 			Backend: backend, Joiner: joiner, Mover: cfg.Backend.mover, Others: others, Metrics: cfg.Metrics, Prometheus: cfg.Prometheus,
 			Addresses: cfg.Addresses, GossipPort: cfg.GossipPort, Drainer: cfg.Drainer, Reload: cfg.Reload, Stop: cfg.Stop, Diagnostics: cfg.Diagnostics,
-			HostFindings: cfg.HostFindings,
+			HostFindings: cfg.HostFindings, Cache: cfg.Cache,
 		}),
 		Operator: operatorhttp.New(node, guard, reader, operatorhttp.Config{
 			Backend: backend, Surveyor: cfg.Surveyor, Autopilot: cfg.Autopilot, ServersByNodeID: cfg.ServersByNodeID, Drainer: cfg.Drainer,

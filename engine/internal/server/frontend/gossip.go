@@ -102,8 +102,7 @@ func (f *Frontend) StartGossip(role Role, services *localstate.Agent, dir string
 			if role == RoleServer && !yield(contract.ServersName, nil) { // as the leader registers it
 				return
 			}
-			all, _ := services.Services()
-			for _, s := range all {
+			for _, s := range services.Services(nil) {
 				if !yield(s.Service, s.Tags) {
 					return
 				}

@@ -112,7 +112,10 @@ type Agent struct {
 		sync.Mutex
 		services map[string]*service
 		checks   map[string]*check
-		checkIDs map[string][]string // the keys of checks, by FoldID
+		// The keys of services by FoldID and by name, and those of checks by FoldID and by the ID of their service.
+		serviceIDs, named, checkIDs, checksOf index
+		revisions                             Revisions
+
 		aliases  map[aliasTarget]*aliasGroup
 		meta     map[string]string
 		reported map[string]string // the last Report
@@ -186,7 +189,8 @@ func Open(cfg Config) (*Agent, error) {
 	a := &Agent{cfg: cfg, wake: signal(), replaced: signal(), saveWake: signal(), sideWake: signal()}
 	a.mu.services, a.mu.checks, a.mu.changed, a.mu.progress = map[string]*service{}, map[string]*check{}, make(chan struct{}), make(chan struct{})
 	a.mu.pending, a.mu.unsaved, a.mu.onSide = map[key]*record{}, map[string]*unsaved{}, map[string]bool{}
-	a.mu.checkIDs, a.mu.aliases, a.mu.charges.byClient = map[string][]string{}, map[aliasTarget]*aliasGroup{}, map[budget.Client]int64{}
+	a.mu.serviceIDs, a.mu.named, a.mu.checkIDs, a.mu.checksOf = index{}, index{}, index{}, index{}
+	a.mu.aliases, a.mu.charges.byClient = map[aliasTarget]*aliasGroup{}, map[budget.Client]int64{}
 	a.mu.unverified = map[string]*unverified{}
 	a.mu.passive = cfg.Passive
 	files, err := a.readFiles()
@@ -234,30 +238,6 @@ func (a *Agent) Close(ctx context.Context) (err error) {
 		err = cmp.Or(err, u.err, ctx.Err())
 	}
 	return err
-}
-
-// Services returns the node's services by ID. changed is closed by the next change of any service or check.
-func (a *Agent) Services() (all map[string]api.NodeService, changed <-chan struct{}) {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	all = make(map[string]api.NodeService, len(a.mu.services))
-	for id, s := range a.mu.services {
-		all[id] = s.current()
-	}
-	return all, a.mu.changed
-}
-
-// Checks returns the checks of the node and of its services, by ID.
-func (a *Agent) Checks() map[string]api.HealthCheck {
-	a.mu.Lock()
-	defer a.mu.Unlock()
-	all := make(map[string]api.HealthCheck, len(a.mu.checks))
-	for id, c := range a.mu.checks {
-		h := a.healthLocked(c)
-		h.StatusChangedAt = c.changed // registrations omit it, because the catalog keeps its own
-		all[id] = h
-	}
-	return all
 }
 
 // NodeMeta returns the node's metadata from its configuration.

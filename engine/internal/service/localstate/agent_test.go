@@ -144,7 +144,7 @@ func TestTTL(t *testing.T) {
 		want(t, c, "after a restart", "web service:web=warning")
 		time.Sleep(2 * time.Second)
 		want(t, c, "without a renewal", "web service:web=critical")
-		if out := a.Checks()["service:web"].Output; out != "Check TTL expired (last output before timeout follows): slow" {
+		if out := a.Checks(nil)["service:web"].Output; out != "Check TTL expired (last output before timeout follows): slow" {
 			t.Errorf("the output is %q", out)
 		}
 		time.Sleep(servicedef.MinDeregister + reapEvery)
@@ -153,7 +153,7 @@ func TestTTL(t *testing.T) {
 			t.Fatal(err)
 		}
 		a = open(t, dir, c, nil)
-		if all, _ := a.Services(); len(all) > 0 {
+		if all := a.Services(nil); len(all) > 0 {
 			t.Errorf("deregistered services reappeared after a restart: %v", all)
 		}
 		if err := a.Close(t.Context()); err != nil {
@@ -199,7 +199,7 @@ func TestCompare(t *testing.T) {
 			t.Fatal(err)
 		}
 		want(t, c, "in maintenance", "two _service_maintenance:two=critical disk=passing")
-		if got := Worst(slices.Collect(maps.Values(a.Checks()))); got != Maintenance {
+		if got := Worst(slices.Collect(maps.Values(a.Checks(nil)))); got != Maintenance {
 			t.Errorf("in maintenance: %s", got)
 		}
 		if err := a.Maintain(t.Context(), "two", false, "", nil); err != nil {
@@ -230,7 +230,7 @@ func TestIntervals(t *testing.T) {
 		time.Sleep(10 * time.Second)
 		for i, state := range states {
 			synctest.Wait()
-			if got := a.Checks()["c"]; got.Status != state || got.Output != fmt.Sprint(i+1) {
+			if got := a.Checks(nil)["c"]; got.Status != state || got.Output != fmt.Sprint(i+1) {
 				t.Errorf("after result %d it is %s (%s), want %s", i+1, got.Status, got.Output, state)
 			}
 			if i < len(states)-1 {
@@ -284,8 +284,8 @@ func TestOversizedEntries(t *testing.T) {
 			}
 		}
 		files, _ := os.ReadDir(dir)
-		if services, _ := a.Services(); len(services)+len(a.Checks())+len(files) > 0 {
-			t.Errorf("the node has %d services, %d checks and %d files", len(services), len(a.Checks()), len(files))
+		if services := a.Services(nil); len(services)+len(a.Checks(nil))+len(files) > 0 {
+			t.Errorf("the node has %d services, %d checks and %d files", len(services), len(a.Checks(nil)), len(files))
 		}
 
 		old := fmt.Sprintf(`{"Version": 1, "Service": {"ID": %q, "Service": "old"}}`, long)
@@ -325,8 +325,8 @@ func TestStatusChangedAt(t *testing.T) {
 			if time.Sleep(time.Minute); i < 2 {
 				changed = time.Now().Truncate(time.Second)
 			}
-			if err := step(); err != nil || !a.Checks()["c"].StatusChangedAt.Equal(changed) {
-				t.Errorf("step %d: %v, %+v, want the time %v", i, err, a.Checks()["c"], changed)
+			if err := step(); err != nil || !a.Checks(nil)["c"].StatusChangedAt.Equal(changed) {
+				t.Errorf("step %d: %v, %+v, want the time %v", i, err, a.Checks(nil)["c"], changed)
 			}
 		}
 		if err := a.Close(t.Context()); err != nil {

@@ -58,15 +58,13 @@ func (a *Agent) putServiceLocked(ch *change, id string, s *service) {
 		a.refundLocked(&old.charge)
 	}
 	if s != nil {
-		a.mu.services[id] = s
+		a.setServiceLocked(id, s)
 		a.chargeServiceLocked(s, old)
 	} else {
-		for check, c := range a.mu.checks {
-			if c.def.ServiceID == id {
-				a.putCheckLocked(ch, check, nil)
-			}
+		for _, c := range a.checksOfLocked(id) {
+			a.putCheckLocked(ch, c.def.CheckID, nil)
 		}
-		delete(a.mu.services, id)
+		a.setServiceLocked(id, nil)
 		if u := a.mu.unverified[id]; u != nil && u.Before.empty() { // the changes cancel out
 			delete(a.mu.unverified, id)
 		}

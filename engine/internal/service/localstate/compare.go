@@ -17,6 +17,7 @@ import (
 // compareLocked marks every entry in which the catalog differs from the node.
 func (a *Agent) compareLocked(l *Listing) {
 	a.mu.clock++
+	a.mu.compared = true
 	differs := func(k key, service string) {
 		if a.mu.pending[k] == nil {
 			a.mu.pending[k] = &record{version: a.mu.clock, service: service}
@@ -35,6 +36,7 @@ func (a *Agent) compareLocked(l *Listing) {
 		overridable := ours != nil && ours.def.EnableTagOverride && !a.mu.passive
 		if overridable && a.mu.pending[k] == nil && !slices.Equal(ours.current().Tags, theirs.Tags) {
 			ours.tags = append([]string{}, theirs.Tags...)
+			a.reviseServicesLocked()
 			broadcast(&a.mu.changed)
 		}
 		if ours == nil || !sameService(new(ours.current()), theirs) {

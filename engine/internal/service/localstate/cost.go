@@ -115,9 +115,9 @@ func (a *Agent) serviceGrowthLocked(s *servicedef.Service, listed map[string]boo
 	if old == nil {
 		return n
 	}
-	for id, c := range a.mu.checks {
+	for _, c := range a.checksOfLocked(s.ID) {
 		switch {
-		case c.def.ServiceID != s.ID || listed[id]:
+		case listed[c.def.CheckID]:
 		case replace:
 			n -= c.charge.bytes
 		default:
@@ -193,11 +193,9 @@ func (a *Agent) chargeServiceLocked(s, old *service) {
 	if old == nil || tags == tagBytes(&old.def) {
 		return
 	}
-	for _, c := range a.mu.checks {
-		if c.def.ServiceID == s.def.ID {
-			a.refundLocked(&c.charge)
-			a.chargeLocked(&c.charge, checkBytes(&c.def)+tags)
-		}
+	for _, c := range a.checksOfLocked(s.def.ID) {
+		a.refundLocked(&c.charge)
+		a.chargeLocked(&c.charge, checkBytes(&c.def)+tags)
 	}
 }
 

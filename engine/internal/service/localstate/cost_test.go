@@ -63,7 +63,7 @@ func (p *prober) add(n int) (most int) {
 }
 
 func countStatus(a *Agent, status string) (n int) {
-	for _, c := range a.Checks() {
+	for _, c := range a.Checks(nil) {
 		if c.Status == status {
 			n++
 		}
@@ -212,8 +212,8 @@ func TestRegistrationsAreBounded(t *testing.T) {
 			}
 			return ok
 		}
-		if !refused(registerAs(t, a, heavy, "all", 400, ttl)) || len(a.Checks()) > 0 {
-			t.Fatalf("the node has %d checks after a registration that exceeds its memory", len(a.Checks()))
+		if !refused(registerAs(t, a, heavy, "all", 400, ttl)) || len(a.Checks(nil)) > 0 {
+			t.Fatalf("the node has %d checks after a registration that exceeds its memory", len(a.Checks(nil)))
 		}
 		must(t, registerAs(t, a, heavy, "many", 100, ttl))
 		tagged := servicedef.Service{NodeService: api.NodeService{Service: "many", Tags: []string{strings.Repeat("x", 32<<10)}}}

@@ -174,7 +174,7 @@ func (a *Agent) loadLocked(files map[string]*file, side sideRead) {
 	for _, f := range slices.SortedFunc(maps.Values(files), func(x, y *file) int { return cmp.Compare(y.Serial, x.Serial) }) {
 		a.mu.clock = max(a.mu.clock, f.Serial)
 		if f.Service != nil {
-			a.mu.services[f.ID] = f.restore(a.cfg.Node)
+			a.setServiceLocked(f.ID, f.restore(a.cfg.Node))
 			a.chargeServiceLocked(a.mu.services[f.ID], nil)
 		}
 		if f.Unverified != nil {
@@ -207,12 +207,10 @@ func (a *Agent) filesLocked(services ...string) map[string]*file {
 			f.Service, f.Configured, f.Token = &s.def, s.configured, stored(s.token, s.configured)
 			f.Client = saveClient(s.charge.client)
 		}
-		all[id] = f
-	}
-	for _, c := range a.mu.checks {
-		if f := all[c.def.ServiceID]; f != nil {
+		for _, c := range a.checksOfLocked(id) {
 			f.Checks = append(f.Checks, savedCheck{c.def, c.configured, stored(c.token, c.configured), saveClient(c.charge.client), c.status, c.output, c.changed})
 		}
+		all[id] = f
 	}
 	return all
 }

@@ -86,7 +86,7 @@ func (a *Agent) Import(ctx context.Context, all Entries) error {
 	ch := &change{}
 	added := map[string]bool{}
 	for id, s := range all.Services {
-		if _, taken := sameIn(a.mu.services, id); !taken {
+		if _, taken := a.sameServiceLocked(id); !taken {
 			a.mirrorServiceLocked(ch, &s)
 			added[id] = true
 		}

@@ -83,10 +83,8 @@ func (o Owners) ServiceOfCheck(id string) string {
 
 // NamesOfServices is like ServiceName, but returns the names of all services whose ID matches id according to SameID.
 func (o Owners) NamesOfServices(id string) (names []string) {
-	for other := range o.agent.mu.services {
-		if SameID(other, id) {
-			names = append(names, o.ServiceName(other))
-		}
+	for _, other := range o.agent.mu.serviceIDs[FoldID(id)] {
+		names = append(names, o.ServiceName(other))
 	}
 	return names
 }

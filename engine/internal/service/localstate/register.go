@@ -43,15 +43,20 @@ func (a *Agent) AddService(ctx context.Context, s servicedef.Service, replace bo
 		a.mu.Unlock()
 		return err
 	}
+	if leader && a.unchangedLocked(&s, replace, by) {
+		a.renewLocked(&s)
+		a.mu.Unlock()
+		return nil
+	}
 	level := a.cfg.Logger.Debug
 	if a.mu.services[s.ID] == nil {
 		level = a.cfg.Logger.Info
 	}
 	ch := &change{by: by}
 	a.putServiceLocked(ch, s.ID, &service{def: s.NodeService, token: a.ownToken(by), charge: charge{client: by.client()}})
-	for id, c := range a.mu.checks {
-		if replace && c.def.ServiceID == s.ID && !kept[id] {
-			a.putCheckLocked(ch, id, nil)
+	for _, c := range a.checksOfLocked(s.ID) {
+		if replace && !kept[c.def.CheckID] {
+			a.putCheckLocked(ch, c.def.CheckID, nil)
 		}
 	}
 	for _, d := range s.Checks {
@@ -198,7 +203,7 @@ func (a *Agent) forbids(d *servicedef.Check, configured bool) error {
 func (a *Agent) admitLocked(leader bool, service string, defs ...servicedef.Check) error {
 	added := 0
 	if service != "" && a.mu.services[service] == nil {
-		if other, ok := sameIn(a.mu.services, service); ok {
+		if other, ok := a.sameServiceLocked(service); ok {
 			return caseConflict("service", service, other)
 		}
 		added++

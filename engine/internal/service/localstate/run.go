@@ -7,7 +7,6 @@ import (
 	"cmp"
 	"context"
 	"math/rand/v2"
-	"slices"
 	"strings"
 	"time"
 
@@ -35,8 +34,10 @@ func (a *Agent) successorLocked(d servicedef.Check, configured bool, client budg
 
 // startLocked adds a check and runs it.
 func (a *Agent) startLocked(c *check) {
-	id, folded := c.def.CheckID, FoldID(c.def.CheckID)
-	a.mu.checks[id], a.mu.checkIDs[folded] = c, append(a.mu.checkIDs[folded], id)
+	id := c.def.CheckID
+	a.mu.checks[id] = c
+	a.mu.checkIDs.add(FoldID(id), id)
+	a.mu.checksOf.add(c.def.ServiceID, id)
 	a.chargeLocked(&c.charge, checkBytes(&c.def)+a.tagBytesLocked(c.def.ServiceID))
 	a.runLocked(c)
 }
@@ -45,6 +46,7 @@ func (a *Agent) startLocked(c *check) {
 func (a *Agent) runLocked(c *check) {
 	ctx, stop := context.WithCancel(a.ctx)
 	c.stop, c.waiting = stop, time.Time{}
+	a.mu.revisions.Checks++
 	switch kind, forbidden := c.def.Kind(), a.forbids(&c.def, c.configured); {
 	case a.mu.passive:
 	case ctx.Err() != nil: // Close may be waiting already
@@ -68,13 +70,11 @@ func (a *Agent) stopLocked(c *check) {
 	c.stop()
 	c.endDeferral()
 	a.refundLocked(&c.charge)
-	id, folded := c.def.CheckID, FoldID(c.def.CheckID)
+	id := c.def.CheckID
 	delete(a.mu.checks, id)
-	if others := slices.DeleteFunc(a.mu.checkIDs[folded], func(other string) bool { return other == id }); len(others) > 0 {
-		a.mu.checkIDs[folded] = others
-	} else {
-		delete(a.mu.checkIDs, folded)
-	}
+	a.mu.checkIDs.remove(FoldID(id), id)
+	a.mu.checksOf.remove(c.def.ServiceID, id)
+	a.mu.revisions.Checks++
 }
 
 func (c *check) setStatus(status string) {
@@ -125,6 +125,9 @@ func (a *Agent) setLocked(c *check, status, output string, why cause) {
 	c.setStatus(status)
 	c.setOutput(output)
 	c.noteCritical()
+	if was != status || previous != c.output {
+		a.mu.revisions.Checks++
+	}
 	if was != status {
 		a.logTransition(c, was, why)
 		a.noteLocked(&change{}, checkKey(c.def.CheckID), c.def.ServiceID, true, true)

@@ -44,7 +44,7 @@ func TestTTLOnly(t *testing.T) {
 		}
 		defer func() { _ = a.Close(t.Context()) }()
 		time.Sleep(2 * time.Second)
-		if stored := a.Checks()["page"]; stored.Status != api.HealthCritical || !strings.Contains(stored.Output, probesForbidden) {
+		if stored := a.Checks(nil)["page"]; stored.Status != api.HealthCritical || !strings.Contains(stored.Output, probesForbidden) {
 			t.Errorf("the stored check: %+v", stored)
 		}
 		for _, err := range []error{a.AddCheck(t.Context(), page, nil), a.AddService(t.Context(), servicedef.Service{NodeService: api.NodeService{Service: "web"}, Checks: []servicedef.Check{page}}, false, nil)} {

@@ -107,9 +107,9 @@ func (a *Agent) replayLocked(f *file) {
 	default:
 		a.putServiceLocked(ch, f.ID, f.restore(a.cfg.Node))
 	}
-	for id, c := range a.mu.checks {
-		if c.def.ServiceID == f.ID && !c.configured {
-			a.putCheckLocked(ch, id, nil)
+	for _, c := range a.checksOfLocked(f.ID) {
+		if !c.configured {
+			a.putCheckLocked(ch, c.def.CheckID, nil)
 		}
 	}
 	for i := range f.Checks {

@@ -74,6 +74,9 @@ func (a *Agent) watch() {
 	for wait := time.Duration(0); retry.Sleep(a.ctx, wait); wait = watchEvery {
 		if generation, err := a.cfg.Generation(a.ctx); err == nil && generation != last { // run reports an unavailable catalog
 			last = generation
+			a.mu.Lock()
+			a.mu.compared = false
+			a.mu.Unlock()
 			notify(a.replaced)
 		}
 	}

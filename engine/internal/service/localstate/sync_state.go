@@ -48,6 +48,8 @@ func (k key) compare(o key) int {
 // syncState tracks how the catalog may differ from the node.
 type syncState struct {
 	pending map[key]*record
+	// compared means that pending is complete: there has been a comparison since the start, and since the catalog was replaced.
+	compared bool
 	// failure is why the last round was incomplete, and failingSince when the first such round ended.
 	failure      error
 	failingSince time.Time

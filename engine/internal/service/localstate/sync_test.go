@@ -166,7 +166,7 @@ func TestTagOverride(t *testing.T) {
 			s.Tags = []string{"standby"}
 			must(t, c.Register(t.Context(), api.CatalogRegistration{Node: "n", SkipNodeUpdate: true, Service: &s}, ""), a.Update(t.Context(), "service:"+id, "passing", "", nil))
 			time.Sleep(2 * compareEvery)
-			local, _ := a.Services()
+			local := a.Services(nil)
 			if s, _ = c.m.Catalog().ServiceOf("n", id); s.Tags[0] != wanted || local[id].Tags[0] != wanted {
 				t.Errorf("override %s: the catalog has %v, and the node %v", id, s.Tags, local[id].Tags)
 			}
@@ -321,7 +321,7 @@ func TestAliases(t *testing.T) {
 		expect := func(when string, statuses ...string) {
 			t.Helper()
 			time.Sleep(aliasEvery + time.Millisecond)
-			all := a.Checks()
+			all := a.Checks(nil)
 			if got := []string{all["local"].Status, all["remote"].Status}; !slices.Equal(got, statuses) {
 				t.Errorf("%s: %v, want %v", when, got, statuses)
 			}

@@ -137,7 +137,7 @@ func TestLinkLocalTargetIsRefusedAtRegistration(t *testing.T) {
 				}
 			}
 		}
-		if got := a.Checks(); len(got) > 0 {
+		if got := a.Checks(nil); len(got) > 0 {
 			t.Errorf("refused checks were registered: %v", got)
 		}
 	})
@@ -164,14 +164,14 @@ func TestLinkLocalTargetIsRefusedAtTheDial(t *testing.T) {
 			if got := n.run(func() { n.names["app.invalid"] = resolved }); got != "127.0.0.1" {
 				t.Errorf("the name resolves to %s: the checks reached %s", resolved, got)
 			}
-			for id, c := range a.Checks() {
+			for id, c := range a.Checks(nil) {
 				if c.Status != api.HealthCritical || !strings.Contains(c.Output, "checks.refuse_link_local") {
 					t.Errorf("%s is %s: %s", id, c.Status, c.Output)
 				}
 			}
 		}
 		got := n.run(func() { n.names["app.invalid"] = "fe80::1%eth0 127.0.0.1" })
-		if c := a.Checks()["check0"]; got != "127.0.0.1" || c.Status != api.HealthPassing {
+		if c := a.Checks(nil)["check0"]; got != "127.0.0.1" || c.Status != api.HealthPassing {
 			t.Errorf("a name with one permitted address: reached %s, %+v", got, c)
 		}
 	})
@@ -188,8 +188,8 @@ func TestStoredLinkLocalCheckFollowsTheSetting(t *testing.T) {
 		}
 		expect := func(when string, change func(), reached, status string) {
 			t.Helper()
-			if got := n.run(change); got != reached || a.Checks()["check0"].Status != status {
-				t.Errorf("%s: reached %q, %+v", when, got, a.Checks()["check0"])
+			if got := n.run(change); got != reached || a.Checks(nil)["check0"].Status != status {
+				t.Errorf("%s: reached %q, %+v", when, got, a.Checks(nil)["check0"])
 			}
 		}
 		restart := func(defined servicedef.Definitions) {

@@ -217,14 +217,12 @@ func (a *Agent) conclude(service string, u *unverified, keep bool) bool {
 // restoreLocked returns a service and its checks to the content of a file. It removes the entries that have taken their IDs.
 func (a *Agent) restoreLocked(id string, f *file) {
 	ch := &change{}
-	for name, c := range a.mu.checks {
-		if c.def.ServiceID == id {
-			a.putCheckLocked(ch, name, nil)
-		}
+	for _, c := range a.checksOfLocked(id) {
+		a.putCheckLocked(ch, c.def.CheckID, nil)
 	}
 	switch {
 	case f.Service != nil:
-		if other, taken := sameIn(a.mu.services, id); taken && other != id {
+		if other, taken := a.sameServiceLocked(id); taken && other != id {
 			a.putServiceLocked(ch, other, nil)
 		}
 		a.putServiceLocked(ch, id, f.restore(a.cfg.Node))
