@@ -55,7 +55,9 @@ type served struct {
 // served returns what a handler serves. Without a configured prefix, a sink that follows Consul has each series twice, so that
 // the alerts for both products work.
 func (s *Sink) served(names *Names) (all []served) {
-	for _, m := range append(s.all(), s.computedToServe(names)...) {
+	series := append(s.all(), s.computedToServe(names)...)
+	all = make([]served, 0, len(series))
+	for _, m := range series {
 		name, included := names.of(m.name)
 		if !included {
 			continue

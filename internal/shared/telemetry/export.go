@@ -13,6 +13,7 @@ import (
 	runtimemetrics "runtime/metrics"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	metrics "github.com/hashicorp/go-metrics"
@@ -21,15 +22,16 @@ import (
 	"github.com/prometheus/client_golang/prometheus/promhttp"
 )
 
-// all returns the series in order of name and labels.
+// all returns the series in order of name and labels. The caller may append to the result, but must not modify it.
 func (s *Sink) all() []*Series {
-	s.mu.RLock()
-	defer s.mu.RUnlock()
-	out := make([]*Series, 0, len(s.series))
-	for _, id := range slices.Sorted(maps.Keys(s.series)) {
-		out = append(out, s.series[id])
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.ordered == nil {
+		for _, id := range slices.Sorted(maps.Keys(s.series)) {
+			s.ordered = append(s.ordered, s.series[id])
+		}
 	}
-	return out
+	return slices.Clip(s.ordered)
 }
 
 // Summary returns the last finished interval in the format of Consul's /v1/agent/metrics.
@@ -43,22 +45,18 @@ func (s *Sink) summary(now time.Time, names *Names) metrics.MetricsSummary {
 	}
 	for _, m := range s.served(names) {
 		name := m.as
-		labels := make(map[string]string, len(m.labels))
-		for _, l := range m.labels {
-			labels[l.Name] = l.Value
-		}
 		if m.kind == gauge {
 			m.mu.Lock()
 			v := m.mu.value
 			m.mu.Unlock()
-			sum.Gauges = append(sum.Gauges, metrics.GaugeValue{Name: name, Value: float32(v), DisplayLabels: labels})
+			sum.Gauges = append(sum.Gauges, metrics.GaugeValue{Name: name, Value: float32(v), DisplayLabels: m.labelMap()})
 			continue
 		}
 		a := m.finished(now)
 		if a.count == 0 {
 			continue
 		}
-		v := metrics.SampledValue{Name: name, DisplayLabels: labels, Mean: a.mean(), Stddev: a.stddev(), AggregateSample: &metrics.AggregateSample{
+		v := metrics.SampledValue{Name: name, DisplayLabels: m.labelMap(), Mean: a.mean(), Stddev: a.stddev(), AggregateSample: &metrics.AggregateSample{
 			Count: a.count, Rate: a.sum / Interval.Seconds(), Sum: a.sum, SumSq: a.sumSq, Min: a.min, Max: a.max, LastUpdated: a.last,
 		}}
 		if m.kind == counter {
@@ -68,6 +66,14 @@ func (s *Sink) summary(now time.Time, names *Names) metrics.MetricsSummary {
 		}
 	}
 	return sum
+}
+
+func (s *Series) labelMap() map[string]string {
+	labels := make(map[string]string, len(s.labels))
+	for _, l := range s.labels {
+		labels[l.Name] = l.Value
+	}
+	return labels
 }
 
 // JSON returns a handler that serves Summary.
@@ -95,21 +101,43 @@ func (s *Sink) Prometheus() http.Handler { return s.PrometheusWith(Names{}) }
 // PrometheusWith is like Prometheus, with other names.
 func (s *Sink) PrometheusWith(names Names) http.Handler {
 	r := prometheus.NewRegistry()
-	r.MustRegister(collector{s, &names}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
-	return promhttp.HandlerFor(r, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError})
+	r.MustRegister(&collector{s: s, names: &names}, collectors.NewGoCollector(), collectors.NewProcessCollector(collectors.ProcessCollectorOpts{}))
+	return compressed(promhttp.HandlerFor(r, promhttp.HandlerOpts{ErrorHandling: promhttp.ContinueOnError, DisableCompression: true}))
 }
 
 // collector exports a sink to Prometheus.
 type collector struct {
 	s     *Sink
 	names *Names
+	// described has the descriptions of the last scrape, which the next one reuses and replaces.
+	described atomic.Pointer[map[served]description]
+}
+
+// A description is what Prometheus knows about a series under one name.
+type description struct {
+	own       *prometheus.Desc
+	histogram *prometheus.Desc // nil unless the series has one
+}
+
+func (m served) describe() description {
+	labels := make(prometheus.Labels, len(m.labels))
+	for _, l := range m.labels {
+		labels[promName(l.Name)] = l.Value
+	}
+	d := description{own: prometheus.NewDesc(promName(m.as), help(m.name), nil, labels)}
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if m.mu.buckets != nil {
+		d.histogram = prometheus.NewDesc(promName(m.as+histogramSuffix), help(m.name+histogramSuffix), nil, labels)
+	}
+	return d
 }
 
 // Describe implements prometheus.Collector. It sends nothing, because the metrics are not known in advance.
-func (collector) Describe(chan<- *prometheus.Desc) {}
+func (*collector) Describe(chan<- *prometheus.Desc) {}
 
 // Collect implements prometheus.Collector.
-func (c collector) Collect(ch chan<- prometheus.Metric) {
+func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	if c.s.FollowsConsul() {
 		names := *c.names
 		names.OmitHostname = true // Prometheus adds the label instance
@@ -118,29 +146,33 @@ func (c collector) Collect(ch chan<- prometheus.Metric) {
 			ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, float64(g.Value))
 		}
 	}
+	var last map[served]description
+	if known := c.described.Load(); known != nil {
+		last = *known
+	}
+	described := make(map[served]description, len(last))
 	for _, m := range c.s.served(c.names) {
-		name := m.as
-		names := make([]string, len(m.labels))
-		values := make([]string, len(m.labels))
-		for i, l := range m.labels {
-			names[i], values[i] = promName(l.Name), l.Value
+		d, known := last[m]
+		if !known {
+			d = m.describe()
 		}
-		desc := prometheus.NewDesc(promName(name), help(m.name), names, nil)
+		described[m] = d
 		m.mu.Lock()
 		value, count, sum := m.mu.value, m.mu.count, m.mu.sum
 		m.mu.Unlock()
 		switch m.kind {
 		case gauge:
-			ch <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, value, values...)
+			ch <- prometheus.MustNewConstMetric(d.own, prometheus.GaugeValue, value)
 		case counter:
-			ch <- prometheus.MustNewConstMetric(desc, prometheus.CounterValue, sum, values...)
+			ch <- prometheus.MustNewConstMetric(d.own, prometheus.CounterValue, sum)
 		default:
-			ch <- prometheus.MustNewConstSummary(desc, count, sum, m.quantiles(time.Now()), values...)
-			if h := m.histogram(name, names, values); h != nil {
-				ch <- h
+			ch <- prometheus.MustNewConstSummary(d.own, count, sum, m.quantiles(time.Now()))
+			if d.histogram != nil {
+				ch <- m.histogram(d.histogram)
 			}
 		}
 	}
+	c.described.Store(&described)
 }
 
 // promName replaces the characters that Prometheus does not allow in a name.

@@ -31,6 +31,9 @@ type Names struct {
 
 // of returns the name under which a metric is served, and whether it is.
 func (n *Names) of(name string) (string, bool) {
+	if n.Prefix == "" && len(n.Rules) == 0 {
+		return name, !n.ExcludeOthers
+	}
 	prefixed := cmp.Or(n.Prefix, consulPrefix) + "." + name
 	if n.Prefix != "" {
 		name = prefixed

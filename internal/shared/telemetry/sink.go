@@ -42,6 +42,8 @@ const (
 type Sink struct {
 	mu     sync.RWMutex
 	series map[string]*Series // by id; see bounded.go
+	// ordered has the values of series in the order of their IDs. It is nil after a change, until it is needed.
+	ordered []*Series
 	// tap receives the measurements of samples while Push runs.
 	tap atomic.Pointer[tap]
 	// consul is set by FollowConsul.
@@ -218,6 +220,7 @@ func (s *Sink) find(k kind, key []string, labels []Label) *Series {
 		found.mu.buckets = newBuckets(found.name)
 		found.mu.measured = time.Now()
 		s.series[string(id)] = found
+		s.ordered = nil
 		if found.peer() != "" {
 			s.dropFormerPeersLocked()
 		}
@@ -303,18 +306,14 @@ func (b *buckets) add(ms float64) {
 	}
 }
 
-// histogram returns the histogram of a series, or nil.
-func (s *Series) histogram(name string, labels, values []string) prometheus.Metric {
+// histogram returns the histogram of a series that has buckets.
+func (s *Series) histogram(desc *prometheus.Desc) prometheus.Metric {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if s.mu.buckets == nil {
-		return nil
-	}
 	cumulative, total := make(map[float64]uint64, len(bounds)), uint64(0)
 	for i, n := range s.mu.buckets {
 		total += n
 		cumulative[bounds[i]/1000] = total
 	}
-	desc := prometheus.NewDesc(promName(name+histogramSuffix), help(s.name+histogramSuffix), labels, nil)
-	return prometheus.MustNewConstHistogram(desc, s.mu.count, s.mu.sum/1000, cumulative, values...)
+	return prometheus.MustNewConstHistogram(desc, s.mu.count, s.mu.sum/1000, cumulative)
 }

@@ -9,7 +9,6 @@ import (
 	"math"
 	"net/http"
 	"strconv"
-	"strings"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/memo"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
@@ -18,19 +17,6 @@ import (
 
 // MinBytes is the size up to which a response is sent uncompressed.
 const MinBytes = 2048
-
-// Accepted reports whether a request's Accept-Encoding permits gzip.
-func Accepted(r *http.Request) bool {
-	for _, header := range r.Header["Accept-Encoding"] {
-		for entry := range strings.SplitSeq(header, ",") {
-			if name, parameter, _ := strings.Cut(entry, ";"); strings.EqualFold(strings.TrimSpace(name), "gzip") {
-				weight, err := strconv.ParseFloat(strings.TrimPrefix(strings.TrimSpace(parameter), "q="), 64)
-				return parameter == "" || err == nil && weight > 0
-			}
-		}
-	}
-	return false
-}
 
 // A Writer decides at the first write whether to compress a response. The caller must call Close.
 type Writer struct {

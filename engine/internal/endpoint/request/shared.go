@@ -14,6 +14,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/compress"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/cpugate"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/accept"
 )
 
 // Format returns a JSON body as the request wants it, which is indented for ?pretty.
@@ -64,7 +65,7 @@ func WriteBody(w http.ResponseWriter, r *http.Request, body *memo.Body) (err err
 	if watch, ok := w.(Withholder); ok && watch.Withholds(body.Digest()) {
 		return nil
 	}
-	h, compressed := w.Header(), body.Len() > compress.MinBytes && compress.Accepted(r)
+	h, compressed := w.Header(), body.Len() > compress.MinBytes && accept.Gzip(r)
 	if compressed {
 		body, err = gzipped(w, r, body)
 		if err != nil {

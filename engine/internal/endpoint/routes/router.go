@@ -19,6 +19,7 @@ import (
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/blocking"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/compress"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/endpoint/request"
+	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/accept"
 )
 
 // Config configures a Router. wiring.Config describes the fields of the same names.
@@ -215,7 +216,7 @@ func (rt *Router) relayedToDeny(r *http.Request) bool {
 // compresses reports whether the response to a request may be compressed. A client node does that for the requests that
 // it relays.
 func compresses(r *http.Request) bool {
-	return r.Method == http.MethodGet && compress.Accepted(r) && request.OriginOf(r.Context()) == nil && strings.HasPrefix(r.URL.Path, "/v1/") && !Brief(r)
+	return r.Method == http.MethodGet && accept.Gzip(r) && request.OriginOf(r.Context()) == nil && strings.HasPrefix(r.URL.Path, "/v1/") && !Brief(r)
 }
 
 // consulPrefixes lists the prefixes of Consul's API under which an unknown path is reported as unsupported.
