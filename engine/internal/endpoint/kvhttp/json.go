@@ -58,10 +58,30 @@ func writeRaw(w http.ResponseWriter, value []byte) {
 func writeEntry(w http.ResponseWriter, e *kv.Entry, pretty bool) {
 	admission.BeginSend(w, len(e.Value))
 	defer admission.EndSend(w)
-	buf := buffer()
-	b := append(appendEntry(append((*buf)[:0], '['), e), ']')
-	request.WriteJSONBytes(w, b, pretty)
-	release(buf, b)
+	write := func(b []byte) []byte {
+		b = append(appendEntry(append(b[:0], '['), e), ']')
+		request.WriteJSONBytes(w, b, pretty)
+		return b
+	}
+	if len(e.Value) <= valueStep {
+		buf := buffer()
+		release(buf, write(*buf))
+		return
+	}
+	buf := largeBuffer(base64.StdEncoding.EncodedLen(len(e.Value)))
+	*buf = write(*buf)
+	largeBuffers.Put(buf)
+}
+
+// largeBuffers pools the buffers for large values.
+var largeBuffers sync.Pool // of *[]byte
+
+// largeBuffer returns a buffer that is empty or has about the given size, because a response is charged for all of it.
+func largeBuffer(size int) *[]byte {
+	if b, ok := largeBuffers.Get().(*[]byte); ok && cap(*b) > size && cap(*b) <= size+size/4 {
+		return b
+	}
+	return new([]byte)
 }
 
 func appendEntry(b []byte, e *kv.Entry) []byte {
@@ -106,10 +126,18 @@ func appendDeletion(b []byte, key string, prefix bool) []byte {
 	return append(b, '}')
 }
 
+// unescaped has the bytes that stand for themselves in a JSON string.
+var unescaped = func() (all [256]bool) {
+	for c := ' '; c < 0x7f; c++ {
+		all[c] = c != '"' && c != '\\' && c != '<' && c != '>' && c != '&'
+	}
+	return all
+}()
+
 // appendJSONString appends s as a JSON string. It falls back to encoding/json if s needs escaping.
 func appendJSONString(b []byte, s string) []byte {
 	for i := range len(s) {
-		if c := s[i]; c < 0x20 || c >= 0x7f || c == '"' || c == '\\' || c == '<' || c == '>' || c == '&' {
+		if !unescaped[s[i]] {
 			quoted, err := json.Marshal(s)
 			if err != nil { // a string always marshals
 				panic(err)

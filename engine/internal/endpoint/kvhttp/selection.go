@@ -4,6 +4,7 @@
 package kvhttp
 
 import (
+	"bytes"
 	"crypto/sha256"
 	"encoding/binary"
 	"iter"
@@ -105,17 +106,27 @@ func (q *listQuery) selectFor(v *authz.ReadableKeys, maxBytes int, work *cpugate
 	return s, s.err
 }
 
+// fits reports whether the elements can be sent from memory.
+func (s *selection) fits() bool { return !s.tooLarge && !s.inexpressible }
+
+// An encodedList is a selection without its digest, and its body. That is nil unless the selection fits.
+type encodedList struct {
+	selection
+
+	body *memo.Body
+}
+
 // encode returns the JSON array of the elements. size is its estimated length.
-func (q *listQuery) encode(work *cpugate.Work, v *authz.ReadableKeys, size int, p *request.Params) (*memo.Body, error) {
+func (q *listQuery) encode(work *cpugate.Work, v *authz.ReadableKeys, size int, p *request.Params) (encodedList, error) {
 	defer work.Done()
 	if err := work.Spend(size); err != nil { // before the buffer is allocated
-		return nil, err
+		return encodedList{}, err
 	}
 	var s selection
 	b := append(make([]byte, 0, size+2), '[')
 	for c := range q.elements(work, v, maxSharedBytes, &s) {
 		if err := work.Spend(len(c.Value) / base64Speed); err != nil {
-			return nil, err
+			return encodedList{}, err
 		}
 		if len(b) > 1 {
 			b = append(b, ',')
@@ -129,11 +140,13 @@ func (q *listQuery) encode(work *cpugate.Work, v *authz.ReadableKeys, size int, 
 			b = appendDeletion(b, c.Key, c.Kind == kv.PrefixDeleted)
 		}
 	}
-	if s.err != nil {
-		return nil, s.err
+	if s.err != nil || !s.fits() {
+		return encodedList{selection: s}, s.err
 	}
-	if s.tooLarge || s.inexpressible { // the installation of a raft snapshot can alter the form of changes, but not their version
-		return nil, errUnshared
+	b = append(b, ']')
+	if s.bytes < size-size/4 { // a body is charged by its length
+		b = bytes.Clone(b)
 	}
-	return request.Format(work, p, memo.NewBody(append(b, ']')))
+	body, err := request.Format(work, p, memo.NewBody(b))
+	return encodedList{s, body}, err
 }

@@ -29,7 +29,8 @@ import (
 //	selection  the query, and the rules that hide a key      a visit of each element
 //	body       the query, the selected names and ?pretty     their encoding
 //
-// Both steps read through the request's own authz.ReadableKeys. A body of changes depends on the rules instead of the names.
+// Both steps read through the request's own authz.ReadableKeys. A body of changes depends on the rules instead of the names. If
+// no rule hides a key, the encoding yields the selection too.
 
 const (
 	// smallBytes is the size up to which a response is built for each request. Most responses with changes are small and are
@@ -157,40 +158,74 @@ func (l *listRequest) build(v *authz.ReadableKeys, q *listQuery) (s selection, b
 	if s, err = q.selectFor(v, smallBytes, cpugate.Begin(ctx)); err != nil {
 		return s, nil, err
 	}
-	if !s.tooLarge && !s.inexpressible {
-		body, err = q.encode(cpugate.Begin(ctx), v, s.bytes, &l.p)
-		return s, body, err
+	var list encodedList
+	if s.fits() {
+		list, err = q.encode(cpugate.Begin(ctx), v, s.bytes, &l.p)
+		if err == nil && list.body == nil { // the installation of a raft snapshot can alter the form of changes, but not their version
+			err = errUnshared
+		}
+		return s, list.body, err
 	}
 	key, version := q.key(l.p.Partition), v.Version()
-	s, err = memo.Get(ctx, l.cache, memo.Key("keys", key, v.Rules()), version, func(ctx context.Context, _ selection) (selection, int, error) {
-		s, err := q.selectFor(v, maxSharedBytes, cpugate.Begin(ctx))
-		return s, len(s.last) + len(s.digest), err
-	})
-	if err != nil {
-		return s, nil, err
-	}
-	if s.tooLarge || s.inexpressible {
-		return s, nil, errUnshared
-	}
-	// The installation of a raft snapshot can replace deleted keys by a deleted prefix without changing the version. A selection
-	// of changes therefore does not prove that the token may read a body that was built for other rules.
-	visible := s.digest
-	if q.since > 0 {
-		visible = v.Rules()
+	restricted, visible, size := v.Rules() != "", "", 0
+	if restricted {
+		s, err = memo.Get(ctx, l.cache, memo.Key("keys", key, v.Rules()), version, func(ctx context.Context, _ selection) (selection, int, error) {
+			s, err := q.selectFor(v, maxSharedBytes, cpugate.Begin(ctx))
+			return s, len(s.last) + len(s.digest), err
+		})
+		if err != nil {
+			return s, nil, err
+		}
+		if !s.fits() {
+			return s, nil, errUnshared
+		}
+		// The installation of a raft snapshot can replace deleted keys by a deleted prefix without changing the version. A selection
+		// of changes therefore does not prove that the token may read a body that was built for other rules.
+		visible, size = s.digest, s.bytes
+		if q.since > 0 {
+			visible = v.Rules()
+		}
 	}
 	key = memo.Key("keys", key, visible, strconv.FormatBool(l.p.Pretty))
-	body, err = memo.Get(ctx, l.cache, key, version, func(ctx context.Context, _ *memo.Body) (*memo.Body, int, error) {
-		body, err := q.encode(cpugate.Begin(ctx), v, s.bytes, &l.p)
-		if err != nil {
-			return nil, 0, err
-		}
-		return body, body.Size(), nil
+	list, err = memo.Get(ctx, l.cache, key, version, func(ctx context.Context, previous encodedList) (encodedList, int, error) {
+		return l.nextList(ctx, v, q, cmp.Or(size, previous.nextSize()))
 	})
 	if err != nil {
 		return s, nil, err
 	}
-	if err := admission.Share(l.w, body, body.Len()); err != nil {
+	if !restricted {
+		s = list.selection
+	}
+	if list.body == nil {
+		return s, nil, errUnshared
+	}
+	if err := admission.Share(l.w, list.body, list.body.Len()); err != nil {
 		return s, nil, fmt.Errorf("%w: %w", errUnshared, err)
 	}
-	return s, body, nil
+	return s, list.body, nil
+}
+
+// nextSize estimates the length of the next version. It returns 0 if that may well not fit.
+func (e encodedList) nextSize() int {
+	if e.body == nil {
+		return 0
+	}
+	return e.bytes + e.bytes/64
+}
+
+// nextList returns a list and its memory. size is its estimated length; if that is 0, it visits the elements first, so that it does
+// not encode a list that is too large.
+func (l *listRequest) nextList(ctx context.Context, v *authz.ReadableKeys, q *listQuery, size int) (encodedList, int, error) {
+	if size == 0 {
+		s, err := q.selectFor(v, maxSharedBytes, cpugate.Begin(ctx))
+		if err != nil || !s.fits() {
+			return encodedList{selection: s}, len(s.last), err
+		}
+		size = s.bytes
+	}
+	list, err := q.encode(cpugate.Begin(ctx), v, size, &l.p)
+	if err != nil || list.body == nil {
+		return list, len(list.last), err
+	}
+	return list, len(list.last) + list.body.Size(), nil
 }
