@@ -83,7 +83,7 @@ func TestBrowserHistory(t *testing.T) {
 	p.shows("0 to create, 0 to change, 2 to delete")
 	p.press("History")
 	p.shows("3 keys")
-	before := eval[string](p, `[...document.querySelectorAll("tbody time")][2].textContent`) // the write before the undo's two
+	before := eval[string](p, `document.querySelectorAll("section + table time")[2].textContent`) // the write before the undo's two
 	compare := func(typed string) {
 		p.until(`[...document.querySelectorAll("form.toolbar input")].map(i => { i.value = ` + quote(typed) + `; i.form.requestSubmit(); }).length === 1`)
 	}

@@ -241,6 +241,7 @@ func testMistakes(ctx context.Context, t *testing.T, s *site) {
 	p.press(`" "`)
 	p.edits("worse")
 	p.press("History")
+	p.shows(`History of the key "odd/ "`)
 	p.shows("flags " + flags)
 	p.shows(`- a\r`)
 	p.atBothWidths(s.client, "odd-history")

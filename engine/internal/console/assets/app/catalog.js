@@ -10,7 +10,7 @@ const byStatus = (a, b) => checkOrder.indexOf(a.status) - checkOrder.indexOf(b.s
 const statusCounts = (s) => checkOrder.filter((status) => s[status] > 0).map((status) => h("div", null, dot(checkTones[status], `${count(s[status])} ${status}`)));
 // A node delays the output of its checks unless their status changes, and a new check is already critical.
 const awaitsOutput = (c) => c.Status !== "passing" && c.Type && c.Type !== "ttl";
-const output = (c) => c.Output ? h("pre", { tabindex: 0 }, c.Output) : note(awaitsOutput(c) && "No output yet. That of the first run arrives within a minute.");
+const output = (c) => c.Output ? h("pre", { tabindex: 0 }, c.Output) : note(awaitsOutput(c) && "No output yet. It arrives within a minute after the check has run.");
 const check = (c) => h("div", { class: "check" }, dot(checkTones[c.Status] ?? "", `${c.Name || c.CheckID}: ${c.Status}`), note(c.Notes), output(c));
 
 const nodeLink = (name) => link(name, "catalog-node", { name });

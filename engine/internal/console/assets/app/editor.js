@@ -163,7 +163,7 @@ class Editor {
 
   remove(base) {
     return this.attempt("Deleting…", async () => {
-      if (!await this.write("DELETE", base)) return this.conflict("deleted", base, () => null);
+      if (!await this.write("DELETE", base)) return this.conflict("deleted", base);
       drafts.discard(this);
       const v = await this.load();
       if (v.index === "0") this.message.say("ok", "Deleted.");
@@ -177,6 +177,6 @@ class Editor {
     const change = v.index === "0" ? "deleted" : base.index === "0" ? "created" : "changed";
     this.message.say("bad", h("p", null, `Not ${outcome}: another client has ${change} this key since you opened it.`, v.text ? " Its value is now:" : ""),
       v.text ? h("pre", null, v.text) : null,
-      this.draft && h("div", { class: "actions" }, this.button("Load the current value", () => this.discard()), alternative(v)));
+      alternative && h("div", { class: "actions" }, alternative(v)));
   }
 }

@@ -6,7 +6,7 @@
 
 (() => {
   const scopeOf = ({ key = "", recurse, partition }) => ({ key, recurse: recurse ? "true" : null, partition });
-  const nameOf = (scope) => scope.recurse ? (scope.key ? `the prefix ${scope.key}` : "all keys") : `the key ${scope.key}`;
+  const nameOf = (scope) => scope.recurse ? (scope.key ? `the prefix ${legible(scope.key)}` : "all keys") : `the key ${legible(scope.key)}`;
   const back = (scope) => scope.recurse ? link("Current keys", "keys", { prefix: scope.key, partition: scope.partition }) : link("Current value", "key", { key: scope.key, partition: scope.partition });
 
   // diff shows the lines that the server has compared. It sends none for binary, empty or equal values.

@@ -19,7 +19,7 @@
   };
 
   // reason formats a part of the explanation of DNS. The server has made the decision and written the text.
-  const reason = (r) => [r.text, r.since && ` since ${instant(r.since)}`, r.remedy && `. ${r.remedy}`].filter(Boolean).join("");
+  const reason = (r) => [r.text, r.since && [" since ", time(r.since)], r.remedy && `. ${r.remedy}`];
 
   function inDNS(explained) {
     if (!explained) return dot("", "unknown");
@@ -52,7 +52,7 @@
         const dns = await explanation;
         explained = new Map(dns.instances.map((i) => [key(i.node, i.service_id), i]));
         list.render();
-        patch(notes, dns.heading, dns.notes.map((r) => note(`Note: ${reason(r)}`)));
+        patch(notes, dns.heading, dns.notes.map((r) => note(["Note: ", reason(r)])));
         return stale;
       },
     };

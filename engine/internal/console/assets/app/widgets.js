@@ -24,8 +24,9 @@ const instant = (at) => at.replace(/\.\d+/, "");
 const time = (at) => h("time", { datetime: at, title: new Date(at).toString() }, instant(at));
 // loading is hidden while the banner reports an error.
 const loading = (text = "Loading…") => h("span", { class: "loading" }, text);
-// keyName quotes a name whose spaces or control characters would be invisible.
-const keyName = (name) => /^\s|\s$|\s\s|\p{Cc}/u.test(name) ? h("span", { class: "verbatim" }, JSON.stringify(name)) : name;
+// legible quotes a name whose spaces or control characters would be invisible, and keyName also keeps repeated spaces.
+const legible = (name) => /^\s|\s$|\s\s|\p{Cc}/u.test(name) ? JSON.stringify(name) : name;
+const keyName = (name) => h("span", { class: "verbatim" }, legible(name));
 // heldSince describes when a lock was acquired.
 const heldSince = (at) => at ? ["since ", time(at)] : "since an unknown time";
 const mono = (text) => h("span", { class: "mono" }, text);
