@@ -15,30 +15,42 @@ import (
 // definitions holds the stored JSON behind each item of the topic viewproto.Queries, by alias.
 type definitions map[string][]byte
 
-// next returns the version of that topic in c, and its definitions. It encodes those that differ from d, which must be the
-// definitions of last. last may be nil.
-func (d definitions) next(last *version, index uint64, c kv.Catalog) (*version, definitions) {
-	if last == nil || last.all == nil {
-		last = &version{all: viewproto.Empty, members: &members{}} // without members, no rule hides an item
-		d = nil
-	}
-	now := make(definitions, len(d))
-	var changes []sorted.Entry[*viewproto.Item]
-	encoded := 0
+// definitionsOf returns false if the definitions exceed the limit. It decodes none, because every client node then repeats its
+// refused subscription.
+func definitionsOf(c kv.Catalog) (definitions, bool) {
+	all := definitions{}
+	size := 0
 	for o := range c.AllObjects(kv.Queries, "") {
 		if o.Alias == "" { // it has no name, and its ID is a credential
 			continue
 		}
-		now[o.Alias] = o.JSON
-		if was, known := d[o.Alias]; known && bytes.Equal(was, o.JSON) {
+		size += len(o.Alias) + len(o.JSON)
+		if size > maxDefinitionBytes {
+			return nil, false
+		}
+		all[o.Alias] = o.JSON
+	}
+	return all, true
+}
+
+// next returns the version of that topic in c, and its definitions. It encodes those that differ from d, which must be the
+// definitions of last. last may be nil.
+func (d definitions) next(last *version, index uint64, c kv.Catalog) (*version, definitions) {
+	now, ok := definitionsOf(c)
+	if !ok {
+		return &version{index: index}, nil
+	}
+	if last == nil || last.all == nil {
+		last = &version{all: viewproto.Empty, members: &members{}} // without members, no rule hides an item
+		d = nil
+	}
+	var changes []sorted.Entry[*viewproto.Item]
+	for alias, text := range now {
+		if was, known := d[alias]; known && bytes.Equal(was, text) {
 			continue
 		}
-		item := viewproto.NewDefinition(o.Alias, prepared.Published(o))
-		encoded += item.Bytes()
-		if encoded > maxDefinitionBytes {
-			return &version{index: index}, nil
-		}
-		changes = append(changes, sorted.Entry[*viewproto.Item]{Key: o.Alias, Value: item})
+		item := viewproto.NewDefinition(alias, prepared.Published(kv.Object{JSON: text}))
+		changes = append(changes, sorted.Entry[*viewproto.Item]{Key: alias, Value: item})
 	}
 	for alias := range d {
 		if _, remains := now[alias]; !remains {

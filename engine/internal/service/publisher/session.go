@@ -372,7 +372,7 @@ func (s *session) apply(ctx context.Context, r *viewproto.Request, u *viewproto.
 func (s *session) subscribe(ctx context.Context, r *viewproto.Request) bool {
 	name := viewproto.NewTopic(r.Topic.Kind, r.Topic.Name) // each spelling would otherwise hold a copy of the instances
 	by := subscriber{alias: acl.AliasOf(r.Secret), have: r.Have}
-	if !serves(name.Kind) || !s.knows(ctx, by.alias) || !s.reserve(name) {
+	if !serves(name.Kind) || !s.admits(ctx, by.alias, name.Kind) || !s.reserve(name) {
 		return false
 	}
 	if name.Kind.HasKeys() {
@@ -407,7 +407,7 @@ func (s *session) authorize(ctx context.Context, f *feed, all bool, u *viewproto
 		if check {
 			sub.members = nil
 		}
-		refused := check && (!s.resolve(ctx, &sub.subscriber) || !sub.mayHold(f.topic.name.Kind))
+		refused := check && (!s.resolve(ctx, &sub.subscriber) || !mayHold(sub.who, f.topic.name.Kind))
 		if refused || f.version.all == nil {
 			s.remove(f, id)
 			u.Ended = append(u.Ended, id)

@@ -39,10 +39,10 @@ func serves(kind viewproto.Kind) bool {
 	return kind == viewproto.Service || kind == viewproto.Node || kind == viewproto.Queries || kind.HasKeys()
 }
 
-// mayHold reports whether a resolved token may have a view of a topic of the catalog. A part of the prepared queries would be
-// useless, because a hidden one can take precedence.
-func (sub *subscriber) mayHold(kind viewproto.Kind) bool {
-	return kind != viewproto.Queries || sub.who.MayAll(aclrules.Query, "", aclrules.Read)
+// mayHold reports whether an identity may have a view of a kind of topic. A part of the prepared queries would be useless,
+// because a hidden one can take precedence.
+func mayHold(who *acl.Identity, kind viewproto.Kind) bool {
+	return kind != viewproto.Queries || who.MayAll(aclrules.Query, "", aclrules.Read)
 }
 
 var tooManyViews = &budget.Refusal{
@@ -69,15 +69,16 @@ func (s *session) release(name viewproto.Topic, n int) {
 	_ = s.charge(-int64(n) * subscriptionCost(name))
 }
 
-// knows reports whether a token exists or none is needed, so that an invented one cannot make the server encode a service.
-// It grants nothing: authorize checks the token after the instances were read.
-func (s *session) knows(ctx context.Context, alias string) bool {
+// admits reports whether a token exists and may hold a kind of topic, or none is needed. A client node repeats a refused
+// subscription, which therefore must not make the server encode the topic. It grants nothing: authorize checks the token after
+// the topic was read.
+func (s *session) admits(ctx context.Context, alias string, kind viewproto.Kind) bool {
 	access := s.publisher.cfg.Access
 	if on, _ := access.On(); !on {
 		return true
 	}
-	_, err := access.Holder(ctx, alias)
-	return err == nil
+	who, err := access.Holder(ctx, alias)
+	return err == nil && mayHold(who, kind)
 }
 
 // resolve sets the identity of a subscription, and reports whether its token is valid.
