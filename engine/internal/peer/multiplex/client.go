@@ -16,8 +16,9 @@ import (
 )
 
 var (
-	errNoPong = errors.New("the server does not respond to a ping")
-	errFull   = errors.New("the connection accepts no further request")
+	errNoPong        = errors.New("the server does not respond to a ping")
+	errInvalidHeader = errors.New("a header of the request has a character that HTTP does not allow")
+	errFull          = errors.New("the connection accepts no further request")
 )
 
 // Timeouts are those of a Client. All must be positive.
@@ -28,7 +29,7 @@ type Timeouts struct {
 	PingAfter, Ping time.Duration
 }
 
-// A Client is the end of a connection that sends requests. Its methods are those of http.ClientConn, and are safe for concurrent use.
+// A Client is the end of a connection that sends requests. Its methods work as those of http.ClientConn, and are safe for concurrent use.
 type Client struct {
 	conn     *conn
 	timeouts Timeouts
@@ -39,7 +40,7 @@ type Client struct {
 	unanswered *time.Timer // fails the connection; nil unless a ping is in flight
 }
 
-// NewClient takes over a connection. Its goroutines exit when that fails, is idle or is closed.
+// NewClient takes over a connection. Its goroutines exit when that fails or is idle.
 func NewClient(socket net.Conn, timeouts Timeouts) *Client {
 	c := &Client{conn: newConn(socket, timeouts.Idle), timeouts: timeouts}
 	c.quiet = time.AfterFunc(timeouts.PingAfter, c.ping)
@@ -140,12 +141,6 @@ func (c *Client) Err() error {
 	return c.conn.err
 }
 
-// Close aborts all requests.
-func (c *Client) Close() error {
-	c.conn.fail(net.ErrClosed)
-	return nil
-}
-
 // RoundTrip implements http.RoundTripper, and uses a reservation if there is one. It never sends a request twice. A body that declares
 // up to 32 KiB is read first, so it must not block.
 func (c *Client) RoundTrip(req *http.Request) (*http.Response, error) {
@@ -159,6 +154,9 @@ func (c *Client) RoundTrip(req *http.Request) (*http.Response, error) {
 	case err != nil:
 		_ = body.Close() // it was not read
 		return nil, err
+	case !validHeader(h.header): // without its token, the request would be served as anonymous
+		s.reset(errInvalidHeader)
+		_ = body.Close() // it was not read
 	case h.length < 0 || h.length > chunkBytes:
 		s.upload(&h, body)
 	default:

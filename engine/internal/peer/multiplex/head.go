@@ -129,6 +129,17 @@ func (d *decoder) text() string {
 	return d.copied[d.at-n : d.at]
 }
 
+func validHeader(header http.Header) bool {
+	for name, values := range header {
+		for _, value := range values {
+			if !validField(name, value) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
 // validField applies the rules of RFC 9110, so that a header stays one header when it is passed on as HTTP/1.1.
 func validField(name, value string) bool {
 	for i := range len(value) {

@@ -200,6 +200,16 @@ func TestFailedRequestAffectsNoOther(t *testing.T) {
 	})
 }
 
+func TestInvalidHeaderFailsTheRequest(t *testing.T) {
+	withRig(t, func(http.ResponseWriter, *http.Request) { t.Error("the request was served") }, func(t *testing.T, r *rig) {
+		req, _ := http.NewRequestWithContext(t.Context(), http.MethodGet, "http://a:1/", nil)
+		req.Header.Set("X-Consul-Token", "secret\n")
+		if _, err := r.RoundTrip(req); !errors.Is(err, errInvalidHeader) {
+			t.Error(err)
+		}
+	})
+}
+
 func TestLostConnectionEndsNoBody(t *testing.T) {
 	withRig(t, respond, func(t *testing.T, r *rig) {
 		time.AfterFunc(time.Second, func() { _ = r.far.Close() })

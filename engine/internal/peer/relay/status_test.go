@@ -10,6 +10,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/multiplex"
+
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
 )
@@ -68,6 +70,6 @@ func TestRequestLeavesAPausedServerThatPushes(t *testing.T) {
 		}
 		rig.paused.Store(true)
 		rig.handshake.Store(int64(450 * time.Millisecond))
-		rig.expect("/v1/kv/k", http.StatusOK, "HTTP/2.0", 4*time.Second)
+		rig.expect("/v1/kv/k", http.StatusOK, multiplex.Protocol, 4*time.Second)
 	})
 }
