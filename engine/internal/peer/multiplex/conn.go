@@ -17,6 +17,8 @@ import (
 const (
 	// queueBytes is the length of the queue from which heads and data wait for their turn.
 	queueBytes = 16 << 10
+	// shortQueueBytes applies instead to frames of up to heldBytes, which may overtake those that wait.
+	shortQueueBytes = 56 << 10
 	// maxQueueBytes limits the other frames, which never wait. It allows for all that MaxStreams streams can cause.
 	maxQueueBytes = 2 << 20
 	// stuckAfter is how long the other end may take to accept one write.
@@ -195,15 +197,23 @@ func (c *conn) flushLocked() {
 	}
 }
 
-func (c *conn) queueFullLocked() bool { return c.queue != nil && len(c.queue.bytes) >= queueBytes }
+func (c *conn) queuedLocked() int {
+	if c.queue == nil {
+		return 0
+	}
+	return len(c.queue.bytes)
+}
 
-// awaitTurnLocked returns when a stream may add one frame to the queue, or can no longer send.
-func (c *conn) awaitTurnLocked(s *stream) {
-	if c.turns.Len() == 0 && !c.queueFullLocked() {
+// awaitTurnLocked returns when a stream may add one frame of up to size bytes to the queue, or can no longer send.
+func (c *conn) awaitTurnLocked(s *stream, size int) {
+	switch {
+	case size == 0: // the bare end of a response follows its handler, so no deadline would limit its wait
+		return
+	case size <= heldBytes && c.queuedLocked() < shortQueueBytes, c.turns.Len() == 0 && c.queuedLocked() < queueBytes:
 		return
 	}
 	place := c.turns.PushBack(&s.changed)
-	for s.sendErr == nil && (c.turns.Front() != place || c.queueFullLocked()) {
+	for s.sendErr == nil && (c.turns.Front() != place || c.queuedLocked() >= queueBytes) {
 		s.changed.Wait()
 	}
 	c.turns.Remove(place)

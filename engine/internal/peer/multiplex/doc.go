@@ -7,7 +7,7 @@
 // one write in each direction, and starts no goroutine.
 //
 //   - A stream that is not read blocks no other, and holds at most Window bytes at its receiver.
-//   - Senders take turns, so a request waits for at most one frame of each other stream.
+//   - Senders take turns, so a frame waits for at most one frame of each other stream. A short one usually waits for none.
 //   - A body that is cut short ends with an error, and never with io.EOF.
 //
 // The package does not dial, authenticate, retry or charge anything. It supports neither trailers nor informational responses.

@@ -265,8 +265,8 @@ func TestStuckConnectionHoldsNoRequest(t *testing.T) {
 	})
 }
 
-// Without turns, the small response waits for a window of each large one.
-func TestLargeResponsesTakeTurns(t *testing.T) {
+// Without turns, the small response waits for a window of each large one, and without shortQueueBytes for a frame of each.
+func TestSmallResponseOvertakesLargeOnes(t *testing.T) {
 	withRig(t, respond, func(t *testing.T, r *rig) {
 		const large, perWrite = 8, time.Millisecond
 		r.far.delay.Store(int64(perWrite))
@@ -275,7 +275,7 @@ func TestLargeResponsesTakeTurns(t *testing.T) {
 		}
 		time.Sleep(20 * perWrite)
 		start := time.Now()
-		if got, err := r.fetch(t.Context(), http.MethodGet, "/", nil); got != "ok" || time.Since(start) > (large+3)*perWrite {
+		if got, err := r.fetch(t.Context(), http.MethodGet, "/", nil); got != "ok" || time.Since(start) > 3*perWrite {
 			t.Errorf("%q after %v: %v", got, time.Since(start), err)
 		}
 	})

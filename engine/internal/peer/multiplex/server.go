@@ -21,6 +21,10 @@ const (
 	protoMajor = 2
 	// maxIdleWorkers is how many goroutines wait for the next request. Growing the stack of a new one costs more than a small request.
 	maxIdleWorkers = 32
+	// workerIdleTime is how long they wait.
+	workerIdleTime = 5 * time.Second
+	// usualHeaders is enough for most responses.
+	usualHeaders = 12
 	// lingerTime is how long a server that stops waits for the client to close an unused connection. If the server closed it with
 	// unread bytes, TCP could discard the last responses.
 	lingerTime = time.Second
@@ -169,7 +173,7 @@ func (c *serverConn) receiveHead(f frame) error {
 		return nil
 	}
 	r.Body = requestBody{s}
-	x := &exchange{stream: s, request: r.WithContext(ctx), header: http.Header{}}
+	x := &exchange{stream: s, request: r.WithContext(ctx), header: make(http.Header, usualHeaders)}
 	select {
 	case c.server.work <- x:
 	default:
@@ -194,21 +198,26 @@ func (c *serverConn) parseRequest(payload []byte) (*http.Request, []byte) {
 	}, body
 }
 
-// serveFrom is a worker. It serves further requests after x, until the server stops or has enough idle workers.
+// serveFrom is a worker. It serves further requests after x, until it is not needed or the server stops.
 func (s *Server) serveFrom(x *exchange) {
-	for ; x != nil; x = s.next() {
+	idle := time.NewTimer(workerIdleTime)
+	defer idle.Stop()
+	for ; x != nil; x = s.next(idle) {
 		s.serve(x)
 	}
 }
 
-func (s *Server) next() *exchange {
+func (s *Server) next(idle *time.Timer) *exchange {
 	defer s.waiting.Add(-1)
 	if s.waiting.Add(1) > maxIdleWorkers {
 		return nil
 	}
+	idle.Reset(workerIdleTime)
 	select {
 	case x := <-s.work:
 		return x
+	case <-idle.C:
+		return nil
 	case <-s.stopping.Done():
 		return nil
 	}

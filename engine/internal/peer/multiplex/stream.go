@@ -169,9 +169,7 @@ func (s *stream) send(h *head, p []byte, last bool) error {
 		for s.sendErr == nil && s.credit == 0 && len(p) > 0 {
 			s.changed.Wait()
 		}
-		if len(f.payload)+len(p) > 0 { // the bare end of a response follows its handler, so no deadline would limit its wait
-			c.awaitTurnLocked(s)
-		}
+		c.awaitTurnLocked(s, len(f.payload)+len(p))
 		if s.sendErr != nil {
 			return s.sendErr
 		}
