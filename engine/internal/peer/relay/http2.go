@@ -40,8 +40,7 @@ func http2Settings() (*http.Protocols, *http.HTTP2Config) {
 // NewHTTP2Server is multiplex.NewServer for the connections that were upgraded to HTTP2Protocol.
 func NewHTTP2Server(cfg multiplex.ServerConfig) *http.Server {
 	s := &http.Server{
-		Handler:     http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { cfg.Handler.ServeHTTP(w, acceptProbe(r)) }),
-		ConnContext: cfg.ConnContext, IdleTimeout: cfg.IdleTimeout, ErrorLog: cfg.ErrorLog,
+		Handler: cfg.Handler, ConnContext: cfg.ConnContext, IdleTimeout: cfg.IdleTimeout, ErrorLog: cfg.ErrorLog,
 		ReadHeaderTimeout: connectTimeout, MaxHeaderBytes: multiplex.MaxHeadBytes,
 	}
 	s.MaxHeaderValueCount = s.MaxHeaderBytes // a client node checks only the size of the headers that it relays
@@ -49,8 +48,8 @@ func NewHTTP2Server(cfg multiplex.ServerConfig) *http.Server {
 	return s
 }
 
-// acceptProbe turns a readiness probe, which 0.6.0 sends as HEAD, into a GET. The HTTP server still omits the body of the response.
-func acceptProbe(r *http.Request) *http.Request {
+// AcceptProbe turns a readiness probe, which 0.6.0 sends as HEAD, into a GET. The HTTP server still omits the body of the response.
+func AcceptProbe(r *http.Request) *http.Request {
 	if r.Method != http.MethodHead || r.URL.Path != readyPath {
 		return r
 	}

@@ -108,7 +108,7 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 	}
 	req.client = w
 	req.out.Header.Set(callerHeader, PeerOf(in).encode())
-	req.out.Header.Set("User-Agent", in.UserAgent()) // an empty one is omitted, whereas a missing one would become Go's
+	req.out.Header.Set("User-Agent", in.UserAgent()) // a missing one would become Go's
 	conn := http.NewResponseController(w)
 	_ = conn.SetWriteDeadline(time.Time{}) // a blocking query may outlast it
 	resp, err := r.send(ctx, req)

@@ -289,7 +289,7 @@ func (r *Relay) requestStatuses(ctx context.Context, server string, q statusRequ
 		return err
 	}
 	defer resp.Body.Close()
-	defer cancel() // Close would otherwise wait until the server has been told
+	defer cancel() // with http2.go, Close would otherwise wait until the server has been told
 	conn := carrier.conn.Load()
 	if conn == nil {
 		return errNoStatus

@@ -220,6 +220,17 @@ func TestOfferWithoutRoomIsRefused(t *testing.T) {
 	})
 }
 
+func TestProbeOfThePreviousRelease(t *testing.T) {
+	withProtocols(t, func(t *testing.T, protocol string) {
+		rig := newStreamRig(t, protocol, 0, func(w http.ResponseWriter, r *http.Request) { http.Error(w, r.Method, http.StatusServiceUnavailable) })
+		resp := rig.send(http.MethodHead, "/_status/ready", nil)
+		defer resp.Body.Close()
+		if body, err := io.ReadAll(resp.Body); resp.StatusCode != http.StatusServiceUnavailable || len(body) > 0 || err != nil {
+			t.Errorf("status %d and %q: %v", resp.StatusCode, body, err)
+		}
+	})
+}
+
 func TestUpgradeSelectsTheProtocol(t *testing.T) {
 	withProtocols(t, func(t *testing.T, protocol string) {
 		resp := newStreamRig(t, protocol, 0, respondWithSize).send(http.MethodGet, "/", nil)

@@ -17,6 +17,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/multiplex"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 )
 
 const (
@@ -67,7 +68,7 @@ func Handler(next http.Handler, readTimeout, writeTimeout time.Duration) http.Ha
 		r = r.WithContext(admission.WithConn(ctx, account))
 		r.Body = streamBody{r.Body, s}
 
-		next.ServeHTTP(s, r)
+		next.ServeHTTP(s, relay.AcceptProbe(r))
 
 		if !s.started && r.Method != http.MethodHead && w.Header().Get("Content-Length") == "" {
 			w.Header().Set("Content-Length", strconv.Itoa(len(s.short)))

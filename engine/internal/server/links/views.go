@@ -25,7 +25,7 @@ func (h *handler) serveViews(w http.ResponseWriter, r *http.Request) {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
 	}
-	defer func() { // net/http would log it only at the level debug
+	defer func() { // the server of the streams would log it only at the level debug
 		if v := recover(); v != nil {
 			h.node.Logger.Error("serving views panicked", "node", node, "panic", v, "stack", string(debug.Stack()))
 		}

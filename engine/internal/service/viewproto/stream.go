@@ -24,7 +24,7 @@ func Open(ctx context.Context, via http.RoundTripper, server string) (_ io.ReadW
 	}()
 	defer time.AfterFunc(upgradeTimeout, cancel).Stop()
 	body, requests := io.Pipe()
-	context.AfterFunc(ctx, func() { _ = requests.CloseWithError(ctx.Err()) }) // net/http ignores ctx while it waits for the body
+	context.AfterFunc(ctx, func() { _ = requests.CloseWithError(ctx.Err()) }) // HTTP/2, which 0.6.0 needs, ignores ctx while it waits for the body
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+server+StreamPath, body)
 	if err != nil {
 		return nil, err
