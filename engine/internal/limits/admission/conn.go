@@ -261,7 +261,10 @@ func (c *Conn) Idle() {
 
 // Sent reports that the fast path has sent a response. It may buffer one of any size until the handler has returned.
 func (c *Conn) Sent() {
-	if c.charged.Bytes > keptBytes || c.charged.Descriptors > 0 {
+	switch {
+	case c.charged.Descriptors > 0: // it was relayed, so the next one probably locks the ledger anyway
+		c.settle(0)
+	case c.charged.Bytes > keptBytes:
 		c.settle(keptBytes)
 	}
 }

@@ -122,7 +122,7 @@ func (x *exchange) charge(cost budget.Cost) *budget.Refusal {
 	kind := budget.Request
 	if c.interrupt.Load() != nil {
 		kind = budget.Watch
-	} else if !c.standard {
+	} else if !c.standard && cost.Descriptors == 0 {
 		kind = budget.Connection // the fast path does not report the end of a small request
 	}
 	refusal := x.granted(cost, x.change(kind, cost))

@@ -248,7 +248,11 @@ func (c *Conn) loop() bool {
 		if c.left > int64(c.to-c.from) {
 			c.setRead(c.server.ReadTimeout) // for the part of the body that has not arrived yet
 		}
-		c.server.handler.ServeHTTP(&c.answer, &c.request)
+		if c.server.CancelsReads && c.request.Method == http.MethodGet && c.left == 0 && c.from == c.to {
+			c.serveWatched()
+		} else {
+			c.server.handler.ServeHTTP(&c.answer, &c.request)
+		}
 		now := time.Now()
 		again := c.answer.finish(now)
 		if c.Account != nil {

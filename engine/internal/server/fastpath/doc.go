@@ -23,7 +23,7 @@
 // For a handler, the fast path differs from net/http in three ways:
 //
 //   - A request's context belongs to the connection, and is not canceled when the client disconnects during the
-//     request.
+//     request, except with Server.CancelsReads.
 //   - The response is buffered until the handler returns or flushes it, unless a single large write matches its Content-Length.
 //   - Except for strings, no part of the request may be used after the handler returns.
 package fastpath

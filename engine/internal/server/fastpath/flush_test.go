@@ -12,6 +12,37 @@ import (
 	"time"
 )
 
+// A relayed read may wait for seconds. Only a disconnect ends it, and watching for one loses no byte of the next request.
+func TestSlowReadIsCanceled(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const request = "GET /brief HTTP/1.1\r\nHost: a\r\n\r\n"
+		canceled := make(chan struct{}, 1)
+		s, ln := start(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+			select {
+			case <-r.Context().Done():
+				canceled <- struct{}{}
+			case <-time.After(4 * halfCloseGrace):
+			}
+		}))
+		s.CancelsReads = true // no connection exists yet
+		c := ln.dial()
+		for _, parts := range [][]string{{request}, {request, request[:5]}, {request[5:]}} {
+			for _, part := range parts {
+				c.send(t, part)
+			}
+			if got := c.answer(t); !strings.HasPrefix(got, "200 OK false") || len(canceled) > 0 {
+				t.Fatalf("after %q: %s", parts, got)
+			}
+		}
+		c.send(t, request)
+		_ = c.Close()
+		time.Sleep(2 * halfCloseGrace)
+		if len(canceled) == 0 {
+			t.Error("the request continues without its client")
+		}
+	})
+}
+
 // A client node relays a large response in pieces, which must not accumulate in its memory.
 func TestFlushedResponseIsStreamed(t *testing.T) {
 	for length, complete := range map[string]bool{"": true, "16": true, "17": false} {

@@ -6,6 +6,7 @@ package fastpath
 import (
 	"errors"
 	"io"
+	"os"
 	"time"
 )
 
@@ -29,6 +30,26 @@ func (c *Conn) watchClient(p []byte) (int, error) {
 		}
 	}
 	return n, err
+}
+
+// serveWatched calls the handler, and watches for a disconnect once halfCloseGrace has passed, so a prompt request costs only a timer.
+// The read buffer must have no unconsumed bytes.
+func (c *Conn) serveWatched() {
+	received := make(chan int, 1) // the start of a next request; never closed
+	watcher := time.AfterFunc(halfCloseGrace, func() {
+		n, err := c.Conn.Read(c.buf)
+		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
+			c.cancel()
+		}
+		received <- n
+	})
+	defer func() {
+		if !watcher.Stop() {
+			_ = c.answer.SetReadDeadline(time.Unix(1, 0)) // if it fails, so has the read
+			c.from, c.to = 0, <-received
+		}
+	}()
+	c.server.handler.ServeHTTP(&c.answer, &c.request)
 }
 
 // endGrace lets watchClient return, which net/http waits for after the handler.

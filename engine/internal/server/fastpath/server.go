@@ -22,6 +22,8 @@ type Server struct {
 	*http.Server
 	// Handshook, unless it is nil, receives the result of each TLS handshake. Set it before Serve.
 	Handshook func(*tls.Conn, error)
+	// CancelsReads cancels a slow GET whose client has disconnected (halfclose.go). Set it before Serve.
+	CancelsReads bool
 
 	handler     http.Handler
 	connContext func(context.Context, net.Conn) context.Context

@@ -62,6 +62,7 @@ func (f *Frontend) serveClients(cfg wiring.Config, ln net.Listener, anyHost bool
 	} else {
 		server = withFastPath(&f.opts, s)
 	}
+	server.CancelsReads = cfg.Relay != nil // a relayed read may wait for a server
 	server.Handshook = f.observeHandshake
 	f.serve(server, ln)
 }
