@@ -10,10 +10,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/multiplex"
-
 	"github.com/google/go-cmp/cmp"
 	"github.com/google/go-cmp/cmp/cmpopts"
+
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/multiplex"
 )
 
 func FuzzStatuses(f *testing.F) {

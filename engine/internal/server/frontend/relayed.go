@@ -10,6 +10,8 @@ import (
 	"net/http"
 	"net/netip"
 	"net/url"
+	"slices"
+	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/contract"
@@ -64,10 +66,30 @@ func WriteNumber(id kv.ID) string { return fmt.Sprintf("%x-%x-%x", id.Origin, id
 // parseWriteNumber reverses WriteNumber. It returns the zero ID for invalid text.
 func parseWriteNumber(text string) kv.ID {
 	var id kv.ID
+	if text == "" { // most requests are reads, and Sscanf is slow
+		return id
+	}
 	if n, err := fmt.Sscanf(text, "%x-%x-%x", &id.Origin, &id.Seq, &id.Floor); n != 3 || err != nil || id.Floor > id.Seq {
 		return kv.ID{}
 	}
 	return id
+}
+
+// A lineageText keeps the last value of LineageHeader. It is safe for concurrent use.
+type lineageText struct {
+	mu   sync.Mutex
+	id   lineage.ID
+	text string
+}
+
+func (l *lineageText) of(id lineage.ID) string {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.text == "" || !slices.Equal(id.Founders, l.id.Founders) || !slices.Equal(id.Recoveries, l.id.Recoveries) {
+		text, _ := json.Marshal(id) // strings only
+		l.id, l.text = id, string(text)
+	}
+	return l.text
 }
 
 // ServeRelayed serves the HTTP API and views to client nodes. Their connections count against the same limit as those of
@@ -78,9 +100,9 @@ func (f *Frontend) ServeRelayed(cfg wiring.Config, views *publisher.Publisher, l
 	s.ConnContext = peernet.ConnContext
 	f.conns.Attach(s, true)
 	telemetry.Process().ConsulCount("rpc.request", 0)
+	var encoded lineageText
 	relayed := http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		id, _ := json.Marshal(lineageOf()) // strings only
-		w.Header().Set(LineageHeader, string(id))
+		w.Header().Set(LineageHeader, encoded.of(lineageOf()))
 		if viewproto.Requested(r) {
 			f.serveViews(w, r, views)
 			return
