@@ -12,6 +12,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"golang.org/x/crypto/ssh"
@@ -33,56 +34,60 @@ type Rule func(value string) *problem.Error
 // rules maps attributes to their rules. A key is the Go type of the attribute's object, a dot and the attribute's name.
 // "[]" stands for the elements of a list, and an empty list is checked as an empty string. The rules of engine options are
 // in their struct tags instead.
-var rules = map[string]Rule{
-	"Document.name":            matches("cluster name", lazyregexp.New(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`), "not a DNS label", "Use up to 63 letters, digits and dashes, starting and ending with a letter or digit."),
-	"Document.stores":          NotEmpty,
-	"Document.http_hosts[]":    Is("host", "Write the name that clients use, without scheme and port: kv.example.com.", agentapi.CheckHTTPHost),
-	"Local.directory":          absolutePath,
-	"TLS.hosts[]":              Is("host", "Specify the name or address that clients use for the node, such as db1.example.com or 10.0.0.1.", options.CheckHost),
-	"Rollout.min_healthy_time": Duration,
-	"Ports.server":             port, "Ports.http": port, "Ports.https": port, "Ports.dns": port,
+var rules = sync.OnceValue(func() map[string]Rule {
+	return map[string]Rule{
+		"Document.name":            matches("cluster name", lazyregexp.New(`^[a-zA-Z0-9]([a-zA-Z0-9-]{0,61}[a-zA-Z0-9])?$`), "not a DNS label", "Use up to 63 letters, digits and dashes, starting and ending with a letter or digit."),
+		"Document.stores":          NotEmpty,
+		"Document.http_hosts[]":    Is("host", "Write the name that clients use, without scheme and port: kv.example.com.", agentapi.CheckHTTPHost),
+		"Local.directory":          absolutePath,
+		"TLS.hosts[]":              Is("host", "Specify the name or address that clients use for the node, such as db1.example.com or 10.0.0.1.", options.CheckHost),
+		"Rollout.min_healthy_time": Duration,
+		"Ports.server":             port, "Ports.http": port, "Ports.https": port, "Ports.dns": port,
 
-	"SSH.user": UserName, "Node.user": UserName, "SSH.port": port, "Node.port": port,
-	"Node.address":         Is("address", "Specify a host name or an IP address without a port, such as 10.0.0.1.", spec.CheckAddress),
-	"Node.cluster_address": Is("address", "Specify the IP address at which the other machines reach it, such as 10.0.0.1.", spec.CheckClusterAddress),
-	"Node.host_keys[]":     hostKey,
-	"Node.instance_id":     Is("instance ID", "Specify an ID that changes when the machine is replaced: id of aws_instance, or virtual_machine_id of azurerm_linux_virtual_machine.", spec.CheckInstanceID),
+		"SSH.user": UserName, "Node.user": UserName, "SSH.port": port, "Node.port": port,
+		"Node.address":         Is("address", "Specify a host name or an IP address without a port, such as 10.0.0.1.", spec.CheckAddress),
+		"Node.cluster_address": Is("address", "Specify the IP address at which the other machines reach it, such as 10.0.0.1.", spec.CheckClusterAddress),
+		"Node.host_keys[]":     hostKey,
+		"Node.instance_id":     Is("instance ID", "Specify an ID that changes when the machine is replaced: id of aws_instance, or virtual_machine_id of azurerm_linux_virtual_machine.", spec.CheckInstanceID),
 
-	"Match.link":          matches("link", lazyregexp.New(`^/dev/.*[^/]$`), "not a path in /dev", "Specify the whole path, such as /dev/disk/azure/scsi1/lun0."),
-	"Match.ebs_volume_id": matches("volume ID", lazyregexp.New(`^vol-[0-9a-f]+$`), "not the ID of an EBS volume", "Specify id of aws_ebs_volume, such as vol-0123456789abcdef0."),
-	"Match.azure_lun":     between(0, 255),
+		"Match.link":          matches("link", lazyregexp.New(`^/dev/.*[^/]$`), "not a path in /dev", "Specify the whole path, such as /dev/disk/azure/scsi1/lun0."),
+		"Match.ebs_volume_id": matches("volume ID", lazyregexp.New(`^vol-[0-9a-f]+$`), "not the ID of an EBS volume", "Specify id of aws_ebs_volume, such as vol-0123456789abcdef0."),
+		"Match.azure_lun":     between(0, 255),
 
-	"Store.filesystem": oneOf(spec.Ext4, spec.XFS),
-	"Store.attrs[]":    matches("store attribute", lazyregexp.New(`^[^,:= \t\n]+$`), "not one word", "Use words without spaces and without , : =."),
-	"Disk.size_gb":     between(1, 64<<10), // a data disk: the side disk has sideDiskSize
-	"Disk.type":        DiskKind,
-	"Disk.iops":        positive, "Disk.throughput": positive, "Match.size_bytes": positive,
-	"Match.name": NotEmpty, "Match.serial": NotEmpty, "Match.wwn": NotEmpty, "Match.by_id": NotEmpty, "Wipe.type": NotEmpty, "Wipe.uuid": NotEmpty,
+		"Store.filesystem": oneOf(spec.Ext4, spec.XFS),
+		"Store.attrs[]":    matches("store attribute", lazyregexp.New(`^[^,:= \t\n]+$`), "not one word", "Use words without spaces and without , : =."),
+		"Disk.size_gb":     between(1, 64<<10), // a data disk: the side disk has sideDiskSize
+		"Disk.type":        DiskKind,
+		"Disk.iops":        positive, "Disk.throughput": positive, "Match.size_bytes": positive,
+		"Match.name": NotEmpty, "Match.serial": NotEmpty, "Match.wwn": NotEmpty, "Match.by_id": NotEmpty, "Wipe.type": NotEmpty, "Wipe.uuid": NotEmpty,
 
-	"GCE.project": Project, "GCE.user": UserName, "GCE.kms_key": KMSKey, "GCE.boot_disk_gb": between(10, 2048),
-	"GCE.zones": NotEmpty, "GCE.zones[]": Zone, "Node.zone": Zone,
-	"GCE.machine_type": MachineType, "Node.machine_type": MachineType, "Node.data_disk_type": oneOf(machines.LocalSSD),
-	"GCE.ssh_via": SSHVia, "GCE.service_account": ServiceAccount, "GCE.scopes[]": Scope,
-	"GCE.public_key": publicKeys, "GCE.ssh_ranges": NotEmpty, "GCE.instance_groups[]": NotEmpty, "Node.subnetwork": NotEmpty, "Node.image": NotEmpty,
-	"GCE.ssh_ranges[]": addressRange, "GCE.client_ranges[]": addressRange, "GCE.dns_ranges[]": addressRange, "GCE.datacenter_ranges[]": addressRange,
-	"GCE.tags[]": CloudName("tag"), "GCE.client_tags[]": CloudName("tag"), "GCE.dns_tags[]": CloudName("tag"), "GCE.datacenter_tags[]": CloudName("tag"),
-}
+		"GCE.project": Project, "GCE.user": UserName, "GCE.kms_key": KMSKey, "GCE.boot_disk_gb": between(10, 2048),
+		"GCE.zones": NotEmpty, "GCE.zones[]": Zone, "Node.zone": Zone,
+		"GCE.machine_type": MachineType, "Node.machine_type": MachineType, "Node.data_disk_type": oneOf(machines.LocalSSD),
+		"GCE.ssh_via": SSHVia, "GCE.service_account": ServiceAccount, "GCE.scopes[]": Scope,
+		"GCE.public_key": publicKeys, "GCE.ssh_ranges": NotEmpty, "GCE.instance_groups[]": NotEmpty, "Node.subnetwork": NotEmpty, "Node.image": NotEmpty,
+		"GCE.ssh_ranges[]": addressRange, "GCE.client_ranges[]": addressRange, "GCE.dns_ranges[]": addressRange, "GCE.datacenter_ranges[]": addressRange,
+		"GCE.tags[]": CloudName("tag"), "GCE.client_tags[]": CloudName("tag"), "GCE.dns_tags[]": CloudName("tag"), "GCE.datacenter_tags[]": CloudName("tag"),
+	}
+})
 
 // unquoted has the keys of rules whose errors omit the value. It is free-form, or may be a private key in place of a public one.
 var unquoted = map[string]bool{"Store.attrs[]": true, "GCE.public_key": true, "Node.host_keys[]": true}
 
 // optionalRules is like rules, for the attributes to which Source.ZeroIsUnset applies.
-var optionalRules = map[string]Rule{
-	"Document.http_hosts": NotEmpty, "Document.restore_from": NotEmpty,
-	"Document.binary_version": binaryVersion,
+var optionalRules = sync.OnceValue(func() map[string]Rule {
+	return map[string]Rule{
+		"Document.http_hosts": NotEmpty, "Document.restore_from": NotEmpty,
+		"Document.binary_version": binaryVersion,
 
-	"Node.host_keys": NotEmpty, "Node.locality": NotEmpty, "Node.replace_store": NotEmpty,
-	"Backup.interval": NotEmpty, "Backup.recipients": NotEmpty, "Backup.retain_count": positive,
-	"RaftLogStore.backend": oneOf(options.Backends...), "LogStore.backend": oneOf(options.Backends...),
-	"Verification.interval": Duration, "WAL.segment_size_mb": between(1, options.MaxSegmentSizeMB),
-	"Failover.mode": oneOf(options.FailoverModes...), "Log.level": oneOf(agentapi.LogLevels...),
-	"Buffering.max_staleness": Duration, "Buffering.flush_trigger_size": size, "Buffering.max_buffer_size": size,
-}
+		"Node.host_keys": NotEmpty, "Node.locality": NotEmpty, "Node.replace_store": NotEmpty,
+		"Backup.interval": NotEmpty, "Backup.recipients": NotEmpty, "Backup.retain_count": positive,
+		"RaftLogStore.backend": oneOf(options.Backends...), "LogStore.backend": oneOf(options.Backends...),
+		"Verification.interval": Duration, "WAL.segment_size_mb": between(1, options.MaxSegmentSizeMB),
+		"Failover.mode": oneOf(options.FailoverModes...), "Log.level": oneOf(agentapi.LogLevels...),
+		"Buffering.max_staleness": Duration, "Buffering.flush_trigger_size": size, "Buffering.max_buffer_size": size,
+	}
+})
 
 // Rules that other resources share with clusters.
 var (

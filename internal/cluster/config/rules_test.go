@@ -32,7 +32,7 @@ func TestRuleKeysNameAttributes(t *testing.T) {
 		}
 	}
 	visit("", reflect.TypeFor[Document]())
-	for _, key := range slices.Concat(slices.Collect(maps.Keys(rules)), slices.Collect(maps.Keys(optionalRules)), slices.Collect(maps.Keys(platformsOf))) {
+	for _, key := range slices.Concat(slices.Collect(maps.Keys(rules())), slices.Collect(maps.Keys(optionalRules())), slices.Collect(maps.Keys(platformsOf))) {
 		if !exists[key] {
 			t.Errorf("%s is not an attribute", key)
 		}

@@ -170,12 +170,12 @@ func (v *validator) walk(at, key string, value reflect.Value) {
 
 // checkValue applies an attribute's rule, if it has one. shown is the value as the user would write it.
 func (v *validator) checkValue(at, key, value, shown string) {
-	rule := rules[key]
+	rule := rules()[key]
 	switch zero := strings.TrimSpace(value) == "" || shown == "0"; {
 	case at == "side_disk.size_gb":
 		rule = sideDiskSize
 	case rule == nil && (!zero || !v.ZeroIsUnset):
-		rule = optionalRules[key]
+		rule = optionalRules()[key]
 	}
 	if rule == nil {
 		return
