@@ -9,7 +9,6 @@ import (
 
 	"github.com/hashicorp/terraform-plugin-framework/attr"
 	"github.com/hashicorp/terraform-plugin-framework/diag"
-	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 	"github.com/hashicorp/terraform-plugin-framework/types/basetypes"
@@ -37,17 +36,13 @@ type clusterRef struct {
 	endpoints types.Map
 }
 
-// attributes is a configuration, a plan or a state.
-type attributes interface {
-	GetAttribute(ctx context.Context, at path.Path, target any) diag.Diagnostics
-}
-
-func clusterRefOf(ctx context.Context, from attributes, ds *diag.Diagnostics) (w clusterRef) {
-	ds.Append(from.GetAttribute(ctx, path.Root("local"), &w.local)...)
-	ds.Append(from.GetAttribute(ctx, path.Root("location"), &w.location)...)
-	ds.Append(from.GetAttribute(ctx, path.Root("cluster_id"), &w.id)...)
-	ds.Append(from.GetAttribute(ctx, path.Root("endpoints"), &w.endpoints)...)
-	return w
+func clusterRefOf(o object) clusterRef {
+	return clusterRef{
+		local:     attribute[types.Object](o, "local"),
+		location:  attribute[types.String](o, "location"),
+		id:        attribute[types.String](o, "cluster_id"),
+		endpoints: attribute[types.Map](o, "endpoints"),
+	}
 }
 
 // place returns the cluster's location. known is false if the attributes are unknown or only endpoints are used.
@@ -104,7 +99,7 @@ func (w clusterRef) problem(ctx context.Context) *problem.Error {
 
 // ValidateConfig implements resource.ResourceWithValidateConfig.
 func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConfigRequest, resp *resource.ValidateConfigResponse) {
-	w := clusterRefOf(ctx, req.Config, &resp.Diagnostics)
+	w := clusterRefOf(readObject(ctx, req.Config, &resp.Diagnostics))
 	if resp.Diagnostics.HasError() {
 		return
 	}
@@ -116,11 +111,14 @@ func (r *Resource) ValidateConfig(ctx context.Context, req resource.ValidateConf
 // ModifyPlan implements resource.ResourceWithModifyPlan. It keeps the omitted attributes that refer to the same
 // cluster, and checks who owns the key.
 func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
+	prior := readObject(ctx, req.State, &resp.Diagnostics)
 	if req.Plan.Raw.IsNull() {
-		r.planKey(ctx, req, resp) // a destroy
+		r.planKey(ctx, req, resp, prior, object{}, object{}) // a destroy
 		return
 	}
-	given := clusterRefOf(ctx, req.Config, &resp.Diagnostics)
+	configured := readObject(ctx, req.Config, &resp.Diagnostics)
+	planned := readObject(ctx, req.Plan, &resp.Diagnostics)
+	given := clusterRefOf(configured)
 	if given.local.IsNull() && given.location.IsNull() && given.endpoints.IsNull() {
 		r.env.RequireEndpoints(&resp.Diagnostics)
 	}
@@ -128,7 +126,7 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	was := none
 	created := req.State.Raw.IsNull()
 	if !created {
-		was = clusterRefOf(ctx, req.State, &resp.Diagnostics)
+		was = clusterRefOf(prior)
 	}
 	if resp.Diagnostics.HasError() {
 		return
@@ -147,41 +145,34 @@ func (r *Resource) ModifyPlan(ctx context.Context, req resource.ModifyPlanReques
 	case !known, !there, next.String() != last.String():
 		was = none
 	}
-	set := func(name string, configured bool, value any) {
-		if !configured {
-			resp.Diagnostics.Append(resp.Plan.SetAttribute(ctx, path.Root(name), value)...)
+	for name, value := range map[string]attr.Value{"local": was.local, "location": was.location, "cluster_id": was.id} {
+		if configured.values[name].IsNull() {
+			planned.values[name] = value
 		}
 	}
-	set("local", !given.local.IsNull(), was.local)
-	set("location", !given.location.IsNull(), was.location)
-	set("cluster_id", !given.id.IsNull(), was.id)
+	planned.write(ctx, &resp.Plan, &resp.Diagnostics)
 	if !created {
 		keys.PlanIndex(ctx, req, resp)
 	}
 	if !given.id.IsNull() {
 		resp.Diagnostics.Append(resp.Private.SetKey(ctx, foundKey, []byte("false"))...)
 	}
-	r.planKey(ctx, req, resp)
+	r.planKey(ctx, req, resp, prior, configured, planned)
 }
 
 // planKey passes the state and the configuration to keys.Plan.
-func (r *Resource) planKey(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse) {
-	ds := &resp.Diagnostics
+func (r *Resource) planKey(ctx context.Context, req resource.ModifyPlanRequest, resp *resource.ModifyPlanResponse, prior, configured, planned object) {
 	var state *keys.State
 	if !req.State.Raw.IsNull() {
-		var was model
-		ds.Append(req.State.Get(ctx, &was)...)
+		was := modelOf(ctx, prior, &resp.Diagnostics)
 		state = &keys.State{Scope: was.scope(), Had: was.held()}
 	}
 	var config *keys.Config
 	if !req.Plan.Raw.IsNull() {
-		var m model // it cannot hold an unknown local, so the attributes are read one by one
-		for name, field := range map[string]any{"key": &m.Key, "partition": &m.Partition, "flags": &m.Flags, "value": &m.Value, "value_base64": &m.ValueBase64} {
-			ds.Append(req.Plan.GetAttribute(ctx, path.Root(name), field)...)
-		}
-		m.readWriteOnly(ctx, req.Config, ds)
+		m := keyOf(planned)
+		m.addWriteOnly(configured)
 		config = &keys.Config{Scope: m.scope(), Want: m.want(nil)}
-		config.Target = clusterRefOf(ctx, req.Config, ds).target(ctx)
+		config.Target = clusterRefOf(configured).target(ctx)
 	}
 	keys.Plan(ctx, r.env, req, resp, state, config)
 }

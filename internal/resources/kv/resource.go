@@ -15,10 +15,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/hashicorp/terraform-plugin-framework/diag"
 	"github.com/hashicorp/terraform-plugin-framework/path"
 	"github.com/hashicorp/terraform-plugin-framework/resource"
-	"github.com/hashicorp/terraform-plugin-framework/tfsdk"
 	"github.com/hashicorp/terraform-plugin-framework/types"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
@@ -44,22 +42,6 @@ var (
 // New returns the resource.
 func New() resource.Resource { return &Resource{} }
 
-type model struct {
-	Local          *env.LocalObject `tfsdk:"local"`
-	Location       types.String     `tfsdk:"location"`
-	ClusterID      types.String     `tfsdk:"cluster_id"`
-	Endpoints      types.Map        `tfsdk:"endpoints"`
-	Key            types.String     `tfsdk:"key"`
-	Value          types.String     `tfsdk:"value"`
-	ValueBase64    types.String     `tfsdk:"value_base64"`
-	ValueWO        types.String     `tfsdk:"value_wo"`
-	ValueBase64WO  types.String     `tfsdk:"value_base64_wo"`
-	ValueWOVersion types.Int64      `tfsdk:"value_wo_version"`
-	Flags          types.Int64      `tfsdk:"flags"`
-	Partition      types.String     `tfsdk:"partition"`
-	ModifyIndex    types.Int64      `tfsdk:"modify_index"`
-}
-
 // Metadata implements resource.Resource.
 func (r *Resource) Metadata(_ context.Context, req resource.MetadataRequest, resp *resource.MetadataResponse) {
 	resp.TypeName = req.ProviderTypeName + "_kv"
@@ -76,9 +58,8 @@ func (m *model) target() env.Target {
 
 // Create implements resource.Resource. An existing key is an error, unless it can be adopted.
 func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp *resource.CreateResponse) {
-	var m model
-	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
-	m.readWriteOnly(ctx, req.Config, &resp.Diagnostics)
+	m := readModel(ctx, req.Plan, &resp.Diagnostics)
+	m.addWriteOnly(readObject(ctx, req.Config, &resp.Diagnostics))
 	if resp.Diagnostics.HasError() {
 		return
 	}
@@ -86,13 +67,12 @@ func (r *Resource) Create(ctx context.Context, req resource.CreateRequest, resp 
 	if resp.Diagnostics.HasError() {
 		return
 	}
-	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+	m.save(ctx, &resp.State, &resp.Diagnostics)
 }
 
 // Read implements resource.Resource.
 func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *resource.ReadResponse) {
-	var m model
-	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
+	m := readModel(ctx, req.State, &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
 		return
 	}
@@ -122,15 +102,14 @@ func (r *Resource) Read(ctx context.Context, req resource.ReadRequest, resp *res
 	ceded := keys.LoadCeded(ctx, req.Private, &resp.Diagnostics)
 	ceded.AfterRefresh(m.held(), pair).Save(ctx, resp.Private, &resp.Diagnostics)
 	m.show(pair)
-	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+	m.save(ctx, &resp.State, &resp.Diagnostics)
 }
 
 // Update implements resource.Resource.
 func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp *resource.UpdateResponse) {
-	var m, was model
-	resp.Diagnostics.Append(req.Plan.Get(ctx, &m)...)
-	resp.Diagnostics.Append(req.State.Get(ctx, &was)...)
-	m.readWriteOnly(ctx, req.Config, &resp.Diagnostics)
+	m := readModel(ctx, req.Plan, &resp.Diagnostics)
+	was := readModel(ctx, req.State, &resp.Diagnostics)
+	m.addWriteOnly(readObject(ctx, req.Config, &resp.Diagnostics))
 	if resp.Diagnostics.HasError() {
 		return
 	}
@@ -141,13 +120,12 @@ func (r *Resource) Update(ctx context.Context, req resource.UpdateRequest, resp 
 	keys.ForgetImport(ctx, resp.Private, &resp.Diagnostics)
 	ceded := keys.LoadCeded(ctx, req.Private, &resp.Diagnostics)
 	ceded.AfterUpdate(was.held(), result).Save(ctx, resp.Private, &resp.Diagnostics)
-	resp.Diagnostics.Append(resp.State.Set(ctx, &m)...)
+	m.save(ctx, &resp.State, &resp.Diagnostics)
 }
 
 // Delete implements resource.Resource.
 func (r *Resource) Delete(ctx context.Context, req resource.DeleteRequest, resp *resource.DeleteResponse) {
-	var m model
-	resp.Diagnostics.Append(req.State.Get(ctx, &m)...)
+	m := readModel(ctx, req.State, &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
 		return
 	}
@@ -195,8 +173,7 @@ func (r *Resource) ImportState(ctx context.Context, req resource.ImportStateRequ
 	}
 
 	// Check that the key exists, because Terraform's own error for an empty read after an import is less clear.
-	var m model
-	resp.Diagnostics.Append(resp.State.Get(ctx, &m)...)
+	m := readModel(ctx, resp.State, &resp.Diagnostics)
 	if resp.Diagnostics.HasError() {
 		return
 	}
@@ -215,9 +192,3 @@ const foreignVersion = 0
 // hidesValue reports whether the value stays out of the state. It is write-only, or was imported by name and no apply has set it since,
 // which ignore_changes can make permanent.
 func (m *model) hidesValue() bool { return m.Value.IsNull() && m.ValueBase64.IsNull() }
-
-// readWriteOnly adds the values that only the configuration has. The framework removes them from the state.
-func (m *model) readWriteOnly(ctx context.Context, config tfsdk.Config, ds *diag.Diagnostics) {
-	ds.Append(config.GetAttribute(ctx, path.Root("value_wo"), &m.ValueWO)...)
-	ds.Append(config.GetAttribute(ctx, path.Root("value_base64_wo"), &m.ValueBase64WO)...)
-}

@@ -7,6 +7,7 @@ import (
 	"context"
 	"encoding/base64"
 	"fmt"
+	"strings"
 
 	"github.com/hashicorp/terraform-plugin-framework-validators/int64validator"
 	"github.com/hashicorp/terraform-plugin-framework-validators/mapvalidator"
@@ -69,7 +70,7 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 			"value": schema.StringAttribute{
 				Optional: true, MarkdownDescription: "The value as text, up to 512 KiB. Set exactly one of `value`, `value_base64`, `value_wo` and `value_base64_wo`. It is stored in state as plain text.",
 				Validators: []validator.String{
-					stringvalidator.ExactlyOneOf(path.MatchRoot("value"), path.MatchRoot("value_base64"), path.MatchRoot("value_wo"), path.MatchRoot("value_base64_wo")),
+					exactlyOneOf{"value", "value_base64", "value_wo", "value_base64_wo"},
 					byteLength{"value", 0, maxValue, "Store less under one key."},
 				},
 			},
@@ -107,6 +108,34 @@ func (r *Resource) Schema(_ context.Context, _ resource.SchemaRequest, resp *res
 				Computed: true, MarkdownDescription: "The partition's index at the key's last change, used for check-and-set by the next write.",
 			},
 		},
+	}
+}
+
+// exactlyOneOf is stringvalidator.ExactlyOneOf for top-level attributes. That one searches the whole schema for each of them.
+type exactlyOneOf []string
+
+func (v exactlyOneOf) Description(context.Context) string {
+	return "one (and only one) of [" + strings.Join(v, ",") + "] is required"
+}
+func (v exactlyOneOf) MarkdownDescription(ctx context.Context) string { return v.Description(ctx) }
+
+func (v exactlyOneOf) ValidateString(ctx context.Context, req validator.StringRequest, resp *validator.StringResponse) {
+	config := readObject(ctx, req.Config, &resp.Diagnostics)
+	set := 0
+	for _, name := range v {
+		switch value := attribute[types.String](config, name); {
+		case value.IsUnknown(): // Terraform validates again once it is known
+			return
+		case !value.IsNull():
+			set++
+		}
+	}
+	const summary = "Invalid Attribute Combination"
+	switch {
+	case set == 0:
+		resp.Diagnostics.AddAttributeError(req.Path, summary, "No attribute specified when "+v.Description(ctx))
+	case set > 1:
+		resp.Diagnostics.AddAttributeError(req.Path, summary, fmt.Sprintf("%d attributes specified when %s", set, v.Description(ctx)))
 	}
 }
 
