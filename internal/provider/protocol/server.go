@@ -8,7 +8,6 @@
 package protocol
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -51,8 +50,10 @@ func Serve(address string, p func() provider.Provider, debug bool) error {
 // quietSDK disables the SDK's log unless Terraform would show it. By default, the SDK encodes several trace lines for
 // every attribute, which Terraform then parses and discards.
 func quietSDK() error {
-	if cmp.Or(os.Getenv("TF_LOG"), os.Getenv("TF_LOG_PROVIDER"), os.Getenv("TF_LOG_SDK"), os.Getenv("TF_LOG_PATH")) != "" {
-		return nil
+	for _, name := range []string{"TF_LOG", "TF_LOG_PATH", "TF_LOG_PROVIDER", "TF_LOG_SDK", "TF_LOG_SDK_FRAMEWORK", "TF_LOG_SDK_PROTO"} {
+		if os.Getenv(name) != "" {
+			return nil
+		}
 	}
 	// A subsystem without a level of its own collects the fields of every line before the root's level discards it.
 	return errors.Join(os.Setenv("TF_LOG_SDK", "off"), os.Setenv("TF_LOG_SDK_FRAMEWORK", "off"), os.Setenv("TF_LOG_SDK_PROTO", "off"))
