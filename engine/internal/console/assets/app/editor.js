@@ -20,12 +20,13 @@ function versionOf({ value }) {
 
 const withLineEndings = (text, version) => version.crlf ? text.replaceAll("\n", "\r\n") : text;
 
-// An Editor shows the draft of its key if there is one, and otherwise follows the current version.
+// An Editor shows the draft of its key if there is one, and otherwise the version that it has opened. It reports a newer
+// version, but loads it only on request: the user may be about to paste a value that is based on the older one.
 class Editor {
   // afterWrite is called after each attempt to write.
   constructor(key, partition, afterWrite) {
     Object.assign(this, { key, partition, afterWrite });
-    this.current = null;
+    this.seen = this.current = null;
     this.lock = null; // {acquisition, holder}, once the lock of a version has been explained
     this.reads = 0; // the number of the newest read; responses to older ones are dropped
     this.value = h("textarea", { rows: 14, spellcheck: "false", autocomplete: "off", oninput: () => this.typed() });
@@ -42,7 +43,7 @@ class Editor {
   get draft() { return drafts.of(this); }
 
   // base is the version that the user has seen.
-  get base() { return this.draft?.base ?? this.current; }
+  get base() { return this.draft?.base ?? this.seen; }
 
   button(label, action) {
     return h("button", { type: "button", onclick: () => this.message.pending || action() }, label);
@@ -50,14 +51,13 @@ class Editor {
 
   typed() {
     const { base } = this, text = this.value.value;
-    if (text === base.text && base.index === this.current.index && !this.message.pending) drafts.discard(this);
+    if (text === base.text && base.index === this.seen.index && !this.message.pending) drafts.discard(this);
     else drafts.keep(this, text, base);
     this.render();
   }
 
   discard() {
-    drafts.discard(this);
-    this.render();
+    this.adopt(this.current);
     this.message.say("", "Loaded the current value.");
     this.message.focus();
   }
@@ -85,7 +85,15 @@ class Editor {
   // show drops a draft that the key has become, as after a write whose response was lost.
   show(v) {
     this.current = v;
-    if (v.index !== "0" && this.draft?.text === v.text) drafts.discard(this);
+    this.seen ??= v;
+    if (v.index !== "0" && this.draft?.text === v.text) this.adopt(v);
+    else this.render();
+  }
+
+  // adopt replaces the text, including a draft, with that of a version.
+  adopt(v) {
+    drafts.discard(this);
+    this.seen = v;
     this.render();
   }
 
@@ -108,15 +116,16 @@ class Editor {
   }
 
   render() {
-    const { current: v, draft } = this, text = draft?.text ?? v.text;
+    const { current: v, draft, base } = this, text = draft?.text ?? base.text, outdated = base.index !== v.index;
     this.form.hidden = false;
     if (this.value.value !== (text ?? "")) this.value.value = text ?? ""; // an assignment moves the cursor
     this.value.disabled = this.saveButton.hidden = text === null;
     this.deleteButton.hidden = v.index === "0";
-    this.discardButton.hidden = !draft;
+    this.discardButton.hidden = !draft && !outdated;
+    patch(this.discardButton, draft ? "Discard my changes" : "Load the current value");
     patch(this.holder, v.session && this.describeLock(v));
     patch(this.facts, draft && [dot("warn", "Your changes are not saved."), " "],
-      draft && draft.base.index !== v.index && "The key has changed since you started. ",
+      outdated && [dot("warn", "The key has changed since you opened it."), " "],
       v.index === "0" ? "This key does not exist. Saving creates it." : `${bytes(v.size)}, ModifyIndex ${v.index}, flags ${v.flags}.`,
       v.text === null && " The value is binary or has mixed line endings. Edit it with holdfast kv.");
   }
@@ -140,6 +149,7 @@ class Editor {
         return this.conflict("saved", base, (v) => this.button("Overwrite with my text", () => this.save(v)));
       }
       const v = await this.load(), { draft } = this;
+      this.seen = v;
       if (v.text !== text) {
         if (draft?.text === text) drafts.discard(this);
         this.message.say("warn", "Your text was stored, but another client has changed the key since.");
@@ -164,8 +174,8 @@ class Editor {
   remove(base) {
     return this.attempt("Deleting…", async () => {
       if (!await this.write("DELETE", base)) return this.conflict("deleted", base);
-      drafts.discard(this);
       const v = await this.load();
+      this.adopt(v);
       if (v.index === "0") this.message.say("ok", "Deleted.");
       else this.message.say("warn", "The key was deleted, but another client has created it again.");
     });

@@ -50,13 +50,19 @@ async function update(view) {
   if (view === currentView) report(view, failure);
 }
 
+function discardOtherDrafts() {
+  for (const draft of drafts.besides(currentView.edits)) drafts.discard(draft);
+  showAccount(currentView);
+  byId("main").focus();
+}
+
 // showAccount shows what outlives a view: the login, and the drafts of other keys.
 function showAccount(view) {
   const unsaved = drafts.besides(view.edits).map(({ key, partition }, i) => [i > 0 && ", ", link(keyName(key), "key", { key, partition })]);
   patch(byId("account"), account.token ? "Token" : "Log in");
   patch(byId("notices"),
     account.rejected && h("p", { class: "card message warn" }, "You were logged out, because your token does not exist or has expired."),
-    unsaved.length > 0 && h("p", { class: "card message warn" }, "Not saved yet: ", unsaved));
+    unsaved.length > 0 && h("p", { class: "card message warn" }, "Not saved yet: ", unsaved, " ", h("button", { type: "button", onclick: discardOtherDrafts }, "Discard")));
 }
 
 // report shows whether the view is current. A stale view must not look healthy.
