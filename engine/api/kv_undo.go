@@ -69,7 +69,7 @@ func (c *Client) DiffUndo(ctx context.Context, u KVUndo, page Page) (diff KVDiff
 	return diff, err
 }
 
-// Undo atomically returns the keys of a change to their state before it. It skips those that were written since, and those of
+// Undo atomically returns the keys of a change to their state before it. It skips those that have another value now, and those of
 // sessions, so it is safe to repeat. It needs format level 16, and takes some seconds for a million keys.
 func (c *Client) Undo(ctx context.Context, u KVUndo) (done KVRestored, err error) {
 	err = c.callUndo(ctx, request{method: http.MethodPut, path: kvUndoPath + u.Key, query: u.query(Page{})}, &done)

@@ -19,8 +19,8 @@ var kvUndoCommand = command.Command{
 	Synopsis: "Take back one change of keys, and keep all other writes",
 	Usage:    "[options] CHANGE",
 	Help: `Shows what a change did to keys, asks, and atomically returns those keys to their state before it.
-It skips and lists the keys that were written since, and those of sessions. The undo is itself a
-change, and is safe to repeat.
+It skips and lists the keys of sessions, and those that were written since, unless they have the
+change's value again. The undo is itself a change, and is safe to repeat.
 
 holdfast kv history and holdfast events name the changes. An index is one command or transaction.
 FIRST-LAST is all writes in that range that have the author of FIRST: its token, or else its address
