@@ -17,7 +17,6 @@ import (
 // compareLocked marks every entry in which the catalog differs from the node.
 func (a *Agent) compareLocked(l *Listing) {
 	a.mu.clock++
-	a.mu.compared = true
 	differs := func(k key, service string) {
 		if a.mu.pending[k] == nil {
 			a.mu.pending[k] = &record{version: a.mu.clock, service: service}

@@ -40,7 +40,7 @@ func (a *Agent) SetPassive(passive bool) {
 		}
 	}
 	if !passive {
-		notify(a.replaced)
+		a.replacedLocked()
 	}
 }
 

@@ -5,12 +5,16 @@ package localstate
 
 import (
 	"slices"
+	"sync/atomic"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 )
 
 // Revisions identify the results of Agent.Services and Agent.Checks. Each grows whenever its result may change.
 type Revisions struct{ Services, Checks uint64 }
+
+// lastRevision is common to all agents, because a server that joins its cluster replaces its agent, and keeps its cache of responses.
+var lastRevision atomic.Uint64
 
 // Revisions returns the current ones.
 func (a *Agent) Revisions() Revisions {
@@ -20,9 +24,11 @@ func (a *Agent) Revisions() Revisions {
 }
 
 func (a *Agent) reviseServicesLocked() {
-	a.mu.revisions.Services++
-	a.mu.revisions.Checks++ // they repeat the name and the tags of their service
+	a.mu.revisions.Services = lastRevision.Add(1)
+	a.reviseChecksLocked() // they repeat the name and the tags of their service
 }
+
+func (a *Agent) reviseChecksLocked() { a.mu.revisions.Checks = lastRevision.Add(1) }
 
 // A Choice selects entries by the name of their service, which is empty for the node's own checks. The agent calls it under its
 // mutex, so it must not block or call the agent. nil selects all.

@@ -66,6 +66,22 @@ func TestLookupsAndRevisionsFollowChanges(t *testing.T) {
 	})
 }
 
+func TestRevisionsOfALaterAgentAreHigher(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var last Revisions
+		for range 2 {
+			a := open(t, "", newMemory(t), nil)
+			must(t, a.AddService(t.Context(), webWithTTL(), false, nil))
+			now := a.Revisions()
+			if now.Services <= last.Services || now.Checks <= last.Checks {
+				t.Errorf("%+v follows %+v", now, last)
+			}
+			last = now
+			must(t, a.Close(t.Context()))
+		}
+	})
+}
+
 func scanInstances(a *Agent, name string) (all []Instance) {
 	services, checks := a.Services(func(service string) bool { return service == name }), a.Checks(nil)
 	for _, id := range slices.Sorted(maps.Keys(services)) {

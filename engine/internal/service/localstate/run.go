@@ -46,7 +46,7 @@ func (a *Agent) startLocked(c *check) {
 func (a *Agent) runLocked(c *check) {
 	ctx, stop := context.WithCancel(a.ctx)
 	c.stop, c.waiting = stop, time.Time{}
-	a.mu.revisions.Checks++
+	a.reviseChecksLocked()
 	switch kind, forbidden := c.def.Kind(), a.forbids(&c.def, c.configured); {
 	case a.mu.passive:
 	case ctx.Err() != nil: // Close may be waiting already
@@ -74,7 +74,7 @@ func (a *Agent) stopLocked(c *check) {
 	delete(a.mu.checks, id)
 	a.mu.checkIDs.remove(FoldID(id), id)
 	a.mu.checksOf.remove(c.def.ServiceID, id)
-	a.mu.revisions.Checks++
+	a.reviseChecksLocked()
 }
 
 func (c *check) setStatus(status string) {
@@ -126,7 +126,7 @@ func (a *Agent) setLocked(c *check, status, output string, why cause) {
 	c.setOutput(output)
 	c.noteCritical()
 	if was != status || previous != c.output {
-		a.mu.revisions.Checks++
+		a.reviseChecksLocked()
 	}
 	if was != status {
 		a.logTransition(c, was, why)
