@@ -210,8 +210,8 @@ func TestOneListPerChange(t *testing.T) {
 		synctest.Wait()
 		builds.Store(0)
 		g.write(putKey("app/new", 1))
-		if wg.Wait(); builds.Load() != 5 {
-			t.Errorf("%d builds, want 5: a selection for all who may read the prefix, one for each other set of rules, and two bodies", builds.Load())
+		if wg.Wait(); builds.Load() != 4 {
+			t.Errorf("%d builds, want 4: a selection for each set of rules that hides a key, and two bodies", builds.Load())
 		}
 	})
 }
