@@ -17,13 +17,13 @@ import (
 
 // assertable lists, by package, the expressions whose dynamic type may be inspected. None of them is a backend or an Access.
 var assertable = map[string][]string{
-	"aclhttp":   {"ttl"},                       // a JSON value
-	"agenthttp": {"e.node.Log"},                // the caller's logger
-	"authz":     {"about.Next"},                // a row of the catalog
-	"blocking":  {"w"},                         // a ResponseWriter
-	"compress":  {"compressors.Get()"},         // a sync.Pool
-	"kvhttp":    {"buffers.Get()", "row", "v"}, // a sync.Pool, a row of the catalog, a JSON value
-	"request":   {"v", "w"},                    // a request's body, a ResponseWriter
+	"aclhttp":   {"ttl"},                                             // a JSON value
+	"agenthttp": {"e.node.Log"},                                      // the caller's logger
+	"authz":     {"about.Next"},                                      // a row of the catalog
+	"blocking":  {"w"},                                               // a ResponseWriter
+	"compress":  {"compressors.Get()"},                               // a sync.Pool
+	"kvhttp":    {"buffers.Get()", "largeBuffers.Get()", "row", "v"}, // two pools, a row of the catalog, a JSON value
+	"request":   {"v", "w"},                                          // a request's body, a ResponseWriter
 }
 
 // TestNoAssertionsOnBackends keeps the wiring visible to the compiler. It refuses every type assertion and type switch
