@@ -5,7 +5,7 @@
 //
 // The node is the authority on its own entries: any other entry that the catalog lists for the node is removed, except
 // those that the leader maintains. A change is written immediately, and all entries are compared every minute. If only
-// a check's output changes, the write is deferred (output.go). A registration that changes nothing is not written (unchanged.go).
+// a check's output changes, the write is deferred (output.go).
 //
 // # Guarantees
 //

@@ -40,7 +40,7 @@ func (a *Agent) SetPassive(passive bool) {
 		}
 	}
 	if !passive {
-		a.replacedLocked()
+		notify(a.replaced)
 	}
 }
 

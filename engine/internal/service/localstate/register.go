@@ -43,11 +43,6 @@ func (a *Agent) AddService(ctx context.Context, s servicedef.Service, replace bo
 		a.mu.Unlock()
 		return err
 	}
-	if leader && a.unchangedLocked(&s, replace, by) {
-		a.renewLocked(&s)
-		a.mu.Unlock()
-		return nil
-	}
 	level := a.cfg.Logger.Debug
 	if a.mu.services[s.ID] == nil {
 		level = a.cfg.Logger.Info

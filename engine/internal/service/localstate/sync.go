@@ -74,9 +74,7 @@ func (a *Agent) watch() {
 	for wait := time.Duration(0); retry.Sleep(a.ctx, wait); wait = watchEvery {
 		if generation, err := a.cfg.Generation(a.ctx); err == nil && generation != last { // run reports an unavailable catalog
 			last = generation
-			a.mu.Lock()
-			a.replacedLocked()
-			a.mu.Unlock()
+			notify(a.replaced)
 		}
 	}
 }
@@ -102,7 +100,6 @@ func (a *Agent) round(full bool) (failure error) {
 	if r := a.mu.pending[nodeKey]; r != nil && r.settled < r.version {
 		full = true // writing the node's metadata requires its current catalog entry
 	}
-	replacements := a.mu.replacements
 	a.mu.Unlock()
 	var listing Listing
 	if full {
@@ -120,7 +117,6 @@ func (a *Agent) round(full bool) (failure error) {
 	}
 	if full {
 		a.compareLocked(&listing)
-		a.mu.compared = replacements == a.mu.replacements
 	}
 	steps := a.planLocked(full, &listing.Node)
 	a.mu.Unlock()

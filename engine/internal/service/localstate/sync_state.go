@@ -48,10 +48,6 @@ func (k key) compare(o key) int {
 // syncState tracks how the catalog may differ from the node.
 type syncState struct {
 	pending map[key]*record
-	// compared means that pending is complete: there has been a comparison since the start, and since the catalog was replaced.
-	compared bool
-	// replacements counts the events that make an earlier listing of the catalog worthless.
-	replacements uint64
 	// failure is why the last round was incomplete, and failingSince when the first such round ended.
 	failure      error
 	failingSince time.Time
@@ -74,13 +70,6 @@ type record struct {
 	err     error
 	// firstFailed and lastFailed span the attempts that have failed in a row, without a rejection.
 	firstFailed, lastFailed time.Time
-}
-
-// replacedLocked requests a comparison, because the catalog may differ in any entry.
-func (a *Agent) replacedLocked() {
-	a.mu.compared = false
-	a.mu.replacements++
-	notify(a.replaced)
 }
 
 // markLocked records a change of an entry at the current clock.
