@@ -67,7 +67,7 @@ const (
 // indexedTables are the tables of the catalog whose rows have index entries. Those of tableACL have some too.
 var indexedTables = [...]tableID{tableNodes, tableServices, tableChecks}
 
-// A summary holds the fields of a node or service that readers need in order to select it.
+// A summary holds the fields of a node or service that readers need in order to select it, or the decoded form of an ACL object.
 type summary struct {
 	name string // as it was registered
 	tags []string

@@ -48,11 +48,11 @@ func (r Row) indexes() (create, modify uint64) {
 	return t.of(r.row.create), t.of(r.row.modify)
 }
 
-func (r Row) summary() summary {
+func (r Row) summary() *summary {
 	if r.row == nil || r.row.summary == nil {
-		return summary{}
+		return &summary{}
 	}
-	return *r.row.summary
+	return r.row.summary
 }
 
 // Name returns the name of a node or a service, spelled as it was registered. It does not decode the row.

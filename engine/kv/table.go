@@ -54,7 +54,7 @@ var tableOfQuery = func() (all [256]tableID) {
 type row struct {
 	value          []byte
 	create, modify uint64
-	summary        *summary // of a node or service; set before a reader of the catalog can see the row (catalog_index.go)
+	summary        *summary // of a node, a service or an ACL object; set before a reader can see the row (catalog_index.go)
 }
 
 // table is a tree of rows. Immutable in a published state, where txn is nil.
