@@ -31,7 +31,7 @@ func policyWithRules(name string, n int) string {
 }
 
 // aclOperations returns operations whose responses do not depend on the number of unrelated objects, or of rules in their policy.
-func aclOperations(t testing.TB, unrelated, rules int) map[string]func() {
+func aclOperations(t *testing.T, unrelated, rules int) map[string]func() {
 	g, issuer := startGuarded(t, "deny"), testca.NewIssuer(t)
 	for _, method := range []string{"own", "other"} {
 		g.do("PUT /v1/acl/auth-method", fmt.Sprintf(`{"Name": %q, "Type": "jwt", "Config": %s}`, method, issuer.Config(nil)))
@@ -143,16 +143,4 @@ func TestPolicyIsParsedOncePerUpdate(t *testing.T) {
 	}
 	g.do(path, `{"Name": "p", "Rules": "key \"k\" { policy = \"deny\" }"}`)
 	g.wants("GET /v1/kv/k", secret, "", http.StatusForbidden, "")
-}
-
-func BenchmarkACLOperations(b *testing.B) {
-	operations := aclOperations(b, 1000, 1000)
-	for _, name := range slices.Sorted(maps.Keys(operations)) {
-		b.Run(name, func(b *testing.B) {
-			b.ReportAllocs()
-			for b.Loop() {
-				operations[name]()
-			}
-		})
-	}
 }

@@ -7,7 +7,6 @@ import (
 	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/evict"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 )
 
@@ -78,16 +77,13 @@ func unexpanded(t *api.ACLToken, node string, allows bool) ExpandedToken {
 	return e
 }
 
-// maxKept limits the policies in a Library.
-const maxKept = 10_000
-
 // A Library is how a client node resolves expanded tokens. It keeps the last version of each policy that it has received, and
 // uses that only for a token that has the same rules or their digest. The zero value is ready for concurrent use.
 type Library struct {
 	merged mergedSets
 	mu     struct {
 		sync.Mutex
-		byID map[string]*policyVersion
+		byID rulesCache[*policyVersion]
 	}
 }
 
@@ -113,13 +109,13 @@ func (l *Library) Identity(e *ExpandedToken) (*Identity, bool) {
 func (l *Library) kept(id string) *policyVersion {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.byID[id]
+	return l.mu.byID.get(id)
 }
 
 func (l *Library) keep(p *api.ACLPolicy) *policyVersion {
 	version := &policyVersion{ACLPolicy: api.ACLPolicy{ID: p.ID, Rules: p.Rules}}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.byID = evict.Put(l.mu.byID, p.ID, version, maxKept, nil)
+	l.mu.byID.put(p.ID, version, len(p.Rules))
 	return version
 }

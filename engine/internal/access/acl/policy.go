@@ -11,7 +11,6 @@ import (
 	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
-	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/evict"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
 )
@@ -109,15 +108,12 @@ func Policy(c Objects, id string) (api.ACLPolicy, bool) {
 // PolicyIn returns the policy that an object stores, as Policy does.
 func PolicyIn(o *kv.Object) api.ACLPolicy { return stored(o).definition() }
 
-// maxMerged limits the combinations of policies in a mergedSets.
-const maxMerged = 10_000
-
 // mergedSets lets the tokens that have the same policies share a Set. Another version of a policy replaces the Set. The zero
 // value is ready for concurrent use.
 type mergedSets struct {
 	mu struct {
 		sync.Mutex
-		byIDs map[string]mergedSet
+		byIDs rulesCache[mergedSet]
 	}
 }
 
@@ -129,16 +125,18 @@ type mergedSet struct {
 // of returns the merged rules of policies. Only callers with the same policies wait for the parsing.
 func (m *mergedSets) of(policies []heldPolicy) *Set {
 	var ids, digests strings.Builder
+	textBytes := 0
 	for _, p := range policies {
 		ids.WriteString(p.ID)
 		ids.WriteByte(0)
 		digests.WriteString(p.digest())
+		textBytes += len(p.Rules)
 	}
 	m.mu.Lock()
-	known, ok := m.mu.byIDs[ids.String()]
-	if !ok || known.digests != digests.String() {
+	known := m.mu.byIDs.get(ids.String())
+	if known.set == nil || known.digests != digests.String() {
 		known = mergedSet{digests: digests.String(), set: sync.OnceValue(func() *Set { return mergePolicies(policies) })}
-		m.mu.byIDs = evict.Put(m.mu.byIDs, ids.String(), known, maxMerged, nil)
+		m.mu.byIDs.put(ids.String(), known, textBytes)
 	}
 	m.mu.Unlock()
 	return known.set()

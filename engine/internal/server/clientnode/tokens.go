@@ -141,6 +141,9 @@ func (a *tokenCache) expireAll() {
 	defer a.mu.Unlock()
 	a.mu.off = time.Time{}
 	a.mu.latest = nil
+	for _, order := range a.mu.orders {
+		order.expired = order.last
+	}
 	for hash, was := range a.mu.known {
 		a.mu.known[hash] = resolved{id: was.id, index: was.index}
 	}
