@@ -68,10 +68,14 @@ func TestLookupsAndRevisionsFollowChanges(t *testing.T) {
 
 func TestRevisionsOfALaterAgentAreHigher(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
+		web := servicedef.Service{
+			NodeService: api.NodeService{Service: "web"},
+			Checks:      []servicedef.Check{{TTL: servicedef.Duration(10 * time.Second)}},
+		}
 		var last Revisions
 		for range 2 {
 			a := open(t, "", newMemory(t), nil)
-			must(t, a.AddService(t.Context(), webWithTTL(), false, nil))
+			must(t, a.AddService(t.Context(), web, false, nil))
 			now := a.Revisions()
 			if now.Services <= last.Services || now.Checks <= last.Checks {
 				t.Errorf("%+v follows %+v", now, last)
