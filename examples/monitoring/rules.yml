@@ -235,7 +235,7 @@ groups:
             {{- range printf "count by (summary, remedy) (health_finding_info{job='holdfast',cluster=%[1]q,kind='unreachable'})" $labels.cluster | query }}
             Finding: {{ .Labels.summary }}. {{ .Labels.remedy }}
             {{- else }}
-            Check that the machine is up and reachable. If its host agent has stopped, an apply starts it without restarting the engine.
+            Check that the machine is up and reachable. If its engine has stopped, start it, and read its log.
             {{- end }}
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastserverunreachable
 
@@ -573,8 +573,8 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}/{{ $labels.node }}: the node does not respond"
           description: >-
-            Prometheus has not been able to scrape the node for a minute. Check that the machine is up and reachable. If its host agent has stopped,
-            an apply starts it without restarting the engine.
+            Prometheus has not been able to scrape the node for a minute. Check that the machine is up and reachable. If its engine has stopped, start
+            it, and read its log.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastnodedown
 
       - alert: HoldfastQuorumAtRisk
@@ -586,8 +586,8 @@ groups:
         annotations:
           summary: "{{ $labels.cluster }}: {{ $value }} voters are left, just enough for a quorum"
           description: >-
-            Voters are down, and all writes stop if one more fails or restarts. Check that the machine is up and reachable. If its host agent has
-            stopped, an apply starts it without restarting the engine.
+            Voters are down, and all writes stop if one more fails or restarts. Check that the machine is up and reachable. If its engine has stopped,
+            start it, and read its log.
           runbook_url: https://github.com/holdfastdb/terraform-provider-holdfast/blob/main/examples/monitoring/RUNBOOK.md#holdfastquorumatrisk
 
       - alert: HoldfastQuorumLost
