@@ -12,6 +12,7 @@ import (
 	"sync"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/jsonclient"
 )
 
@@ -26,7 +27,7 @@ func (s *Surveyor) Usage(ctx context.Context, self api.NodeUsage, token string, 
 	}
 	ctx, cancel := context.WithTimeout(ctx, Timeout)
 	defer cancel()
-	client := jsonclient.Client{Transport: s.transport, MaxBytes: maxReport, Header: http.Header{"X-Consul-Token": {token}}}
+	client := jsonclient.Client{Transport: s.transport, MaxBytes: maxReport, Header: http.Header{"X-Consul-Token": {acl.SecretForHeader(token)}}}
 	servers := s.cfg.Servers()
 	all := make([]api.NodeUsage, len(servers))
 	var wg sync.WaitGroup

@@ -154,7 +154,7 @@ func (c *Client) RoundTrip(req *http.Request) (*http.Response, error) {
 	case err != nil:
 		_ = body.Close() // it was not read
 		return nil, err
-	case !validHeader(h.header): // without its token, the request would be served as anonymous
+	case !ValidHeader(h.header): // without its token, the request would be served as anonymous
 		s.reset(errInvalidHeader)
 		_ = body.Close() // it was not read
 	case h.length < 0 || h.length > chunkBytes:

@@ -129,7 +129,8 @@ func (d *decoder) text() string {
 	return d.copied[d.at-n : d.at]
 }
 
-func validHeader(header http.Header) bool {
+// ValidHeader reports whether HTTP allows all names and values. A Client sends no other request.
+func ValidHeader(header http.Header) bool {
 	for name, values := range header {
 		for _, value := range values {
 			if !validField(name, value) {

@@ -18,7 +18,6 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"maps"
 	"net/http"
@@ -94,13 +93,15 @@ func (r *Relay) ServeHTTP(w http.ResponseWriter, in *http.Request) {
 	if admission.HoldUpstream(w) != nil {
 		return
 	}
-	if headerBytes(in) > maxHeaderBytes { // the transport's error would be taken for a failure of the server
-		respond(w, http.StatusRequestHeaderFieldsTooLarge, fmt.Sprintf("the headers of a relayed request may have at most %d bytes, "+
-			"including %d for each header. Send fewer headers", maxHeaderBytes, multiplex.FieldOverhead))
-		return
-	}
 	req, err := r.prepare(in)
-	if err != nil {
+	switch {
+	case errors.Is(err, errLargeHeaders):
+		respond(w, http.StatusRequestHeaderFieldsTooLarge, err.Error())
+		return
+	case errors.Is(err, errMalformed):
+		respond(w, http.StatusBadRequest, err.Error())
+		return
+	case err != nil:
 		status, text := admission.BodyError(err)
 		w.Header().Set("Connection", "close")
 		respond(w, status, text)

@@ -15,6 +15,7 @@ import (
 	"time"
 	"uuid"
 
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/base/routeattr"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/limits/admission"
 )
@@ -39,6 +40,7 @@ var hopHeaders = []string{
 type request struct {
 	out    *http.Request
 	body   []byte // nil if the request has no body, or if it is streamed
+	rest   upload // of a streamed body
 	traits routeattr.Set
 	client http.ResponseWriter // nil for the node's own requests
 	kept   int                 // bytes of the response that are buffered
@@ -70,6 +72,13 @@ func (r *Relay) prepare(in *http.Request) (*request, error) {
 	if more, ok := in.Context().Value(withKey{}).([2]string); ok {
 		out.Header.Set(more[0], more[1])
 	}
+	secret := out.Header.Get("X-Consul-Token") // it may be from a query, a body or the configuration
+	if sendable := acl.SecretForHeader(secret); sendable != secret {
+		out.Header.Set("X-Consul-Token", sendable)
+	}
+	if err := checkSendable(out); err != nil {
+		return nil, err
+	}
 	q := out.URL.Query()
 	req := &request{out: out, release: func() {}}
 	if r.Traits != nil {
@@ -93,7 +102,8 @@ func (r *Relay) prepare(in *http.Request) (*request, error) {
 	}
 	if len(body) > maxKept {
 		req.write, req.streamed = true, true
-		out.Body = &stream{io.MultiReader(bytes.NewReader(body), out.Body), req, out.Body.Close}
+		req.rest.from = out.Body
+		out.Body = &stream{io.MultiReader(bytes.NewReader(body), &req.rest), req, out.Body.Close}
 		return req, nil
 	}
 	req.body, req.write = body, !req.traits.Has(routeattr.Idempotent)

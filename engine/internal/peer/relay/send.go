@@ -130,7 +130,7 @@ func (r *Relay) tryServers(ctx context.Context, req *request) (*http.Response, e
 			req.out.Header.Set(retryHeader, "1")
 		}
 		tried = append(tried, server)
-		if ctx.Err() == nil {
+		if ctx.Err() == nil && !req.rest.stalled.Load() {
 			r.distrust(server)
 		}
 		if req.streamed || uncertain && !req.repeatable {

@@ -25,9 +25,6 @@ const (
 	// connectTimeout limits the handshake and the upgrade together. Within it, peernet.HandshakeTimeout limits TCP and TLS.
 	// The upgrade may take longer, because abandoning it would waste the handshake of a busy server.
 	connectTimeout = 10 * time.Second
-
-	// maxHeaderBytes limits the headers of an application. The rest is for those that the relay adds.
-	maxHeaderBytes = multiplex.MaxHeadBytes - 4<<10
 )
 
 // A refusal is the response of a server that has no room for a connection with streams.
@@ -51,17 +48,6 @@ func (r *refusal) response() *http.Response {
 func refusalIn(err error) *refusal {
 	r, _ := errors.AsType[*refusal](err)
 	return r
-}
-
-// headerBytes returns the size of a request's headers, with the overhead of each.
-func headerBytes(r *http.Request) int {
-	size := len(r.Method) + len(r.URL.RequestURI())
-	for name, values := range r.Header {
-		for _, value := range values {
-			size += len(name) + len(value) + multiplex.FieldOverhead
-		}
-	}
-	return size
 }
 
 // upgrade returns a connection and the protocol that its server awaits. If the server has no room, the error is a *refusal.

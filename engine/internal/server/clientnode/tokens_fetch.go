@@ -58,7 +58,7 @@ func fetchToken(ctx context.Context, via http.RoundTripper, server, secret strin
 	if q.brief {
 		url += "&" + acl.BriefParameter
 	}
-	client := jsonclient.Client{Transport: via, Header: http.Header{"X-Consul-Token": {secret}}, MaxBytes: maxResponse}
+	client := jsonclient.Client{Transport: via, Header: http.Header{"X-Consul-Token": {acl.SecretForHeader(secret)}}, MaxBytes: maxResponse}
 	resp, err := client.Get(ctx, url)
 	if err != nil {
 		return answer{}, err

@@ -19,6 +19,7 @@ import (
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
+	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/multiplex"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/peer/relay"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/kv"
 	"github.com/holdfastdb/terraform-provider-holdfast/internal/shared/aclrules"
@@ -194,5 +195,31 @@ func TestChangesTakeEffectWithinTokenTime(t *testing.T) {
 				})
 			}
 		}
+	}
+}
+
+// A query can contain a token that a header cannot. Without ACLs, the node also asks the leader directly, to confirm the mode.
+func TestMalformedTokenIsUnknown(t *testing.T) {
+	for status, want := range map[int]error{http.StatusForbidden: acl.ErrUnknown, http.StatusUnauthorized: nil} {
+		synctest.Test(t, func(t *testing.T) {
+			server := roundTripper(func(req *http.Request) (*http.Response, error) {
+				w := httptest.NewRecorder()
+				switch {
+				case !multiplex.ValidHeader(req.Header):
+					return nil, errors.New("invalid header")
+				case req.URL.Path == "/v1/status/leader":
+					fmt.Fprint(w, `"a"`)
+				case req.URL.Path == "/v1/acl/token/self":
+					w.WriteHeader(status)
+				}
+				return w.Result(), nil
+			})
+			a := &tokenCache{relay: &relay.Relay{
+				Context: t.Context(), Servers: func() []string { return []string{"a"} }, Transport: server, Window: 7 * time.Second, Logger: hclog.NewNullLogger(),
+			}}
+			if id, err := a.Who(t.Context(), "secret\n"); id != nil || !errors.Is(err, want) {
+				t.Errorf("the server responds with %d: the identity is %v, and the error %v", status, id, err)
+			}
+		})
 	}
 }
