@@ -7,6 +7,7 @@ import (
 	"errors"
 	"io"
 	"os"
+	"sync"
 	"time"
 )
 
@@ -36,7 +37,10 @@ func (c *Conn) watchClient(p []byte) (int, error) {
 // The read buffer must have no unconsumed bytes.
 func (c *Conn) serveWatched() {
 	received := make(chan int, 1) // the start of a next request; never closed
+	// The deadline for the request's headers must not end the read, and clearing it must not undo the interrupt.
+	var beforeInterrupt sync.Once
 	watcher := time.AfterFunc(halfCloseGrace, func() {
+		beforeInterrupt.Do(func() { _ = c.SetReadDeadline(time.Time{}) }) // the read reports a broken connection
 		n, err := c.Conn.Read(c.buf)
 		if err != nil && !errors.Is(err, os.ErrDeadlineExceeded) {
 			c.cancel()
@@ -45,6 +49,7 @@ func (c *Conn) serveWatched() {
 	})
 	defer func() {
 		if !watcher.Stop() {
+			beforeInterrupt.Do(func() {})
 			_ = c.answer.SetReadDeadline(time.Unix(1, 0)) // if it fails, so has the read
 			c.from, c.to = 0, <-received
 		}

@@ -6,6 +6,7 @@ package fastpath
 import (
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -43,6 +44,40 @@ func TestHalfClose(t *testing.T) {
 			_ = c.Close()
 			if got := <-canceled; got != tc.canceled {
 				t.Errorf("%q, with EOF after %v and work for %v: canceled is %v", tc.request, tc.after, tc.work, got)
+			}
+		})
+	}
+}
+
+// The earlier requests end just as the watcher starts, whose read must still be interrupted. The last one outlasts every read deadline.
+func TestLateDisconnectCancelsRead(t *testing.T) {
+	for _, earlier := range []int{0, 100} {
+		synctest.Test(t, func(t *testing.T) {
+			canceled := make(chan bool, 1)
+			s, ln := start(t, http.HandlerFunc(func(_ http.ResponseWriter, r *http.Request) {
+				if r.URL.Path == "/brief/earlier" {
+					time.Sleep(halfCloseGrace)
+					return
+				}
+				select {
+				case <-r.Context().Done():
+				case <-time.After(time.Hour):
+				}
+				canceled <- r.Context().Err() != nil
+			}))
+			s.CancelsReads = true // no connection exists yet
+			c := ln.dial()
+			for range earlier {
+				c.send(t, "GET /brief/earlier HTTP/1.1\r\nHost: a\r\n\r\n")
+				if got := c.answer(t); !strings.HasPrefix(got, "200 OK false") {
+					t.Fatal(got)
+				}
+			}
+			c.send(t, "GET /brief HTTP/1.1\r\nHost: a\r\n\r\n")
+			time.Sleep(time.Hour / 2)
+			_ = c.Close()
+			if !<-canceled {
+				t.Errorf("after %d earlier requests, the request continues without its client", earlier)
 			}
 		})
 	}
