@@ -174,7 +174,9 @@ class Editor {
   remove(base) {
     return this.attempt("Deleting…", async () => {
       if (!await this.write("DELETE", base)) return this.conflict("deleted", base);
-      const v = await this.load();
+      const v = await this.load().catch(() => versionOf({ value: null })); // the next reload reports a lasting failure
+      this.reads++;
+      this.current = v;
       this.adopt(v);
       if (v.index === "0") this.message.say("ok", "Deleted.");
       else this.message.say("warn", "The key was deleted, but another client has created it again.");
