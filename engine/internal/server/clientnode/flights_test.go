@@ -187,6 +187,22 @@ func TestEarlierCheckDoesNotUndoRevocation(t *testing.T) {
 	})
 }
 
+// The token is revoked just after the server has decided. Its response arrives before or after the next use.
+func TestSlowCheckDoesNotDelayRevocation(t *testing.T) {
+	for _, delay := range []time.Duration{tokenTime / 2, 3 * tokenTime / 2} {
+		withSlowTokens(t, func(t *testing.T, s *slowTokens, a *tokenCache) {
+			s.delay.Store(int64(delay))
+			early := startCheck(t.Context(), a)
+			s.missing.Store(true)
+			time.Sleep(tokenTime)
+			if _, err := a.Who(t.Context(), "token"); !errors.Is(err, acl.ErrUnknown) {
+				t.Errorf("with a delay of %v, the deleted token resolves with the error %v", delay, err)
+			}
+			awaitCheck(early)
+		})
+	}
+}
+
 func TestNewTokenIsNotRefusedByAnEarlierCheck(t *testing.T) {
 	withSlowTokens(t, func(t *testing.T, s *slowTokens, a *tokenCache) {
 		s.missing.Store(true)

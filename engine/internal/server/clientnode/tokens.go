@@ -86,13 +86,12 @@ type checkOrder struct {
 
 // A tokenCheck is a check whose response may be cached.
 type tokenCheck struct {
-	order   *checkOrder
-	number  uint64
-	started time.Time
+	order  *checkOrder
+	number uint64
 }
 
 const (
-	// tokenTime is how long a cached token is used without consulting the servers.
+	// tokenTime is how long a cached token is used without consulting the servers. It counts from the request, not the response.
 	tokenTime = time.Second
 	// leaderTime is how long a check waits for the leader before it accepts the state of any server.
 	leaderTime = 2 * time.Second
@@ -222,16 +221,26 @@ func (a *tokenCache) lookUp(ctx context.Context, secret string) (*acl.Identity, 
 	if !known && a.mu.mode != aclOff { // there is nothing to fall back on
 		timeout = max(timeout, a.relay.Window)
 	}
-	fresh := known && a.freshLocked(was, time.Now())
+	arrived := time.Now()
+	fresh := known && a.freshLocked(was, arrived)
 	a.mu.Unlock()
 	if fresh {
 		return was.id, nil
 	}
 	check := func(ctx context.Context) (*acl.Identity, error) { return a.check(ctx, secret, timeout) }
 	id, joined, err := a.lookups.do(ctx, hash, check)
-	if joined && errors.Is(err, acl.ErrUnknown) { // the token may have been created since that check started
-		id, _, err = a.lookups.do(ctx, hash, check)
+	if !joined || id == nil && !errors.Is(err, acl.ErrUnknown) {
+		return id, err
 	}
+	// The token may have been created since that check started, or revoked more than tokenTime ago.
+	a.mu.Lock()
+	was, known = a.mu.known[hash]
+	fresh = known && a.freshLocked(was, arrived)
+	a.mu.Unlock()
+	if fresh {
+		return was.id, nil
+	}
+	id, _, err = a.lookups.do(ctx, hash, check)
 	return id, err
 }
 
@@ -249,7 +258,7 @@ func (a *tokenCache) beginCheck(hash string) (check *tokenCheck, end func()) {
 	}
 	order.running++
 	order.last++
-	return &tokenCheck{order: order, number: order.last, started: time.Now()}, func() {
+	return &tokenCheck{order: order, number: order.last}, func() {
 		a.mu.Lock()
 		defer a.mu.Unlock()
 		if order.running--; order.running == 0 {
@@ -424,9 +433,9 @@ func (a *tokenCache) adopt(secret string, got *answer, confirmed time.Time, chec
 	case check.number > check.order.outdated:
 		check.order.outdated = check.number
 		entry, hash := resolved{id: got.id, index: got.index}, acl.HashSecret(secret)
-		state := a.confirmStateLocked(got, check.started)
+		state := a.confirmStateLocked(got)
 		if check.number > check.order.expired {
-			entry.until = now.Add(tokenTime)
+			entry.until = got.sent.Add(tokenTime)
 			if dependsOnStateAlone(got.id) {
 				entry.state, entry.sharedUntil = state, now.Add(sharedTime)
 			}

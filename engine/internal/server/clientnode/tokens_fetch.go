@@ -9,6 +9,7 @@ import (
 	"fmt"
 	"net/http"
 	"strconv"
+	"time"
 
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/api"
 	"github.com/holdfastdb/terraform-provider-holdfast/engine/internal/access/acl"
@@ -23,6 +24,8 @@ type answer struct {
 	mode  aclMode
 	index uint64 // of the server's ACL objects, also with acl.ErrUnknown; 0 if it reports none
 	stale bool   // the server may have no leader
+	// sent is when the token was requested. Unless the answer is stale, it reflects all earlier changes, but perhaps no later one.
+	sent time.Time
 }
 
 // A tokenQuery has the parameters of a request for a token.
@@ -59,6 +62,7 @@ func fetchToken(ctx context.Context, via http.RoundTripper, server, secret strin
 		url += "&" + acl.BriefParameter
 	}
 	client := jsonclient.Client{Transport: via, Header: http.Header{"X-Consul-Token": {acl.SecretForHeader(secret)}}, MaxBytes: maxResponse}
+	sent := time.Now()
 	resp, err := client.Get(ctx, url)
 	if err != nil {
 		return answer{}, err
@@ -77,5 +81,5 @@ func fetchToken(ctx context.Context, via http.RoundTripper, server, secret strin
 	if err := resp.Decode(&t); err != nil {
 		return answer{}, fmt.Errorf("resolving the token: %w", err)
 	}
-	return answer{token: &t, mode: aclModeOf(t.AgentACLDefaultPolicy), index: index, stale: q.stale}, nil
+	return answer{token: &t, mode: aclModeOf(t.AgentACLDefaultPolicy), index: index, stale: q.stale, sent: sent}, nil
 }

@@ -10,6 +10,7 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -31,6 +32,7 @@ type tokenServer struct {
 	state         *kv.StateMachine
 	previous      bool // it is of 0.6.0, and ignores acl.BriefParameter
 	checks, bytes atomic.Int64
+	delay         atomic.Int64 // the duration between the decision about a token and the response
 }
 
 const serverTokens = 10
@@ -57,6 +59,7 @@ func (s *tokenServer) RoundTrip(req *http.Request) (*http.Response, error) {
 	}
 	err := json.NewEncoder(w).Encode(expand(c, &token, "dc1", "a", false))
 	s.bytes.Add(int64(w.Body.Len()))
+	time.Sleep(time.Duration(s.delay.Load()))
 	return w.Result(), err
 }
 
@@ -196,6 +199,20 @@ func TestChangesTakeEffectWithinTokenTime(t *testing.T) {
 			}
 		}
 	}
+}
+
+func TestSlowConfirmationDoesNotDelayRevocation(t *testing.T) {
+	withTokenServer(t, false, func(_ *testing.T, s *tokenServer, a *tokenCache) {
+		time.Sleep(tokenTime)
+		s.delay.Store(int64(tokenTime / 2))
+		var other sync.WaitGroup
+		other.Go(func() { s.expect(a, 1, true) })
+		synctest.Wait()
+		s.apply(kv.ACL.Delete(acl.TokenPrefix + secretOf(0)))
+		time.Sleep(tokenTime)
+		other.Wait()
+		s.expect(a, 0, false)
+	})
 }
 
 // A query can contain a token that a header cannot. Without ACLs, the node also asks the leader directly, to confirm the mode.

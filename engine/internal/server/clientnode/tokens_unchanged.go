@@ -23,18 +23,18 @@ const sharedTime = time.Minute
 // one is a new aclState.
 type aclState struct {
 	index uint64
-	until time.Time // tokenTime after the start of the last check that has found it
+	until time.Time // tokenTime after the last request that has found it was sent
 }
 
 // confirmStateLocked records the answer to a check, and returns its state. That is nil unless the answer is current.
-func (a *tokenCache) confirmStateLocked(got *answer, started time.Time) *aclState {
+func (a *tokenCache) confirmStateLocked(got *answer) *aclState {
 	if got.stale || got.index == 0 {
 		return nil
 	}
 	if a.mu.latest == nil || a.mu.latest.index != got.index {
 		a.mu.latest = &aclState{index: got.index}
 	}
-	if until := started.Add(tokenTime); until.After(a.mu.latest.until) {
+	if until := got.sent.Add(tokenTime); until.After(a.mu.latest.until) {
 		a.mu.latest.until = until
 	}
 	return a.mu.latest
