@@ -93,7 +93,7 @@ func TestReadsThatGrowPassTheGate(t *testing.T) {
 			t.Errorf("%s takes no turn, but makes %d allocations instead of %d", target, allocations, small[target])
 		}
 	}
-	for _, target := range []string{"/v1/session/list", "/v1/acl/tokens?policy=none", "/v1/kv/x?recurse", "/v1/health/state/any", "/v1/query/x/execute"} {
+	for _, target := range []string{"/v1/session/list", "/v1/acl/tokens", "/v1/kv/x?recurse", "/v1/health/state/any", "/v1/query/x/execute"} {
 		if !slices.Contains(gated, target) {
 			t.Errorf("%s takes no turn, so its table is too small", target)
 		}
