@@ -45,7 +45,8 @@
 //
 // The suite vm tests disk discovery, hot-plugging, growth, stalls and power failures in QEMU guests, and runs holdfast
 // provision and examples/ssh on them. It takes an hour on two cores without KVM (HOLDFAST_VM_ACCEL=kvm). The first run
-// caches a 450 MB image.
+// caches a 450 MB image. On two slow cores, three emulated engines cannot keep a leader, so TestCluster needs KVM or
+// more cores there.
 //
 //	make test-long SUITE=vm ARGS="-v -run Cluster/reboot"                 # selected tests
 //	make test-long SUITE=vm ARGS="-short -run 'MachineAgent|Failover'"    # provisioning, foreign disks, a reboot and a disk stall

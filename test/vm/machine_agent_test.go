@@ -352,7 +352,9 @@ func testOtherBinary(g *guest) {
 	if got := due(); got != nil {
 		g.t.Errorf("before: %v", got)
 	}
-	g.must("sudo cp /usr/local/bin/holdfast /usr/local/bin/holdfast.new && sudo mv /usr/local/bin/holdfast.new /usr/local/bin/holdfast && sudo holdfast agent install -node a")
+	// Binaries are compared by their content, so the copy gets another byte.
+	g.must("cd /usr/local/bin && sudo cp holdfast holdfast.new && sudo truncate -s +1 holdfast.new && sudo mv holdfast.new holdfast")
+	g.must("sudo holdfast agent install -node a")
 	g.until("the new agent is idle", g.idle)
 	if got := due(); len(got) != 1 || got[0] != "binary" || g.unit("MainPID") != pid {
 		g.t.Errorf("a restart is due for %v; process %s, before %s", got, g.unit("MainPID"), pid)
