@@ -36,7 +36,8 @@ func (b *Budget) Add(text string) (int, error) {
 		return 0, fmt.Errorf("it has %d bytes, the limit is %d: shorten it", b.bytes, maxBytes)
 	}
 	if ignoresCase.MatchString(text) {
-		if b.foldedRanges += len(wideRange.Compiled().FindAllStringIndex(text, -1)); b.foldedRanges > maxFoldedRanges {
+		b.foldedRanges += len(wideRange.Compiled().FindAllStringIndex(text, -1))
+		if b.foldedRanges > maxFoldedRanges {
 			return 0, fmt.Errorf("it ignores case in %d ranges beyond ASCII, the limit is %d: remove (?i)", b.foldedRanges, maxFoldedRanges)
 		}
 	}

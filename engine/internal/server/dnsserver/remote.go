@@ -111,7 +111,8 @@ func (c remoteCatalog) ServicesAt(ctx context.Context, address netip.Addr) ([]st
 // Query implements Catalog.
 func (c remoteCatalog) Query(ctx context.Context, e Execution) (result api.QueryResult, ok bool, err error) {
 	c.client = e.Client
-	if err = c.get(ctx, "/v1/query/"+e.Name+"/execute", e.Need.Query(), &result); errors.Is(err, errNotFound) {
+	err = c.get(ctx, "/v1/query/"+e.Name+"/execute", e.Need.Query(), &result)
+	if errors.Is(err, errNotFound) {
 		return result, false, nil
 	}
 	return result, err == nil, err
